@@ -7,7 +7,6 @@ set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 
-option(KAHUNA_MUTANTS "Compile the planted bugs in; select one with --mutant NAME" OFF)
 option(KAHUNA_FUZZ "Let libFuzzer drive the fuzz targets (clang only)" OFF)
 set(KAHUNA_SANITIZE "" CACHE STRING "address;undefined or thread")
 set(KAHUNA_PROFILE "" CACHE STRING "generate or use: the two builds of deploy/optimize; lines: ./dev coverage (g++ only)")

@@ -99,9 +99,6 @@ elseif(KAHUNA_PROFILE STREQUAL "use")
   add_compile_options(${profile_options})
   add_link_options(${profile_options} -Wno-stringop-overflow)
 endif()
-if(KAHUNA_MUTANTS)
-  add_compile_definitions(KAHUNA_MUTANTS)
-endif()
 
 # The standard library is most of what a source file includes, so it is compiled once: for the product
 # (kahuna_precompiled), and with GoogleTest and RapidCheck for the tests (kahuna_precompiled_tests).

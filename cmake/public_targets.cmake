@@ -12,9 +12,6 @@ function(kahuna_public name)
   # Folders such as net/ must stay out of the system's include directory.
   target_include_directories(${target} SYSTEM INTERFACE $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}>
                              $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}/kahuna>)
-  if(KAHUNA_MUTANTS)
-    target_compile_definitions(${target} INTERFACE KAHUNA_MUTANTS)
-  endif()
   set(kahuna_public_targets ${kahuna_public_targets} ${target} PARENT_SCOPE)
 endfunction()
 

@@ -111,7 +111,7 @@ void Fiber::wake() {
       // A fiber that was woken looks at everything when it resumes; one that yielded does not.
       permit_ = permit_ || readied_by_yield_;
       break;
-    case Phase::kRunning: permit_ = !MUTANT(lost_wakeup); break;
+    case Phase::kRunning: permit_ = true; break;
     case Phase::kDone: break;
   }
 }

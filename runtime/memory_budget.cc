@@ -69,7 +69,6 @@ Result<> MemoryAccount::admit(size_t more, size_t held, size_t margin) const {
       is_signed_in() || (bytes_ + more <= share_before_sign_in(capacity) &&
                          budget.totals_->used_before_sign_in + more <= capacity / 8);
   if (has_share && budget.used() + more <= level_for(held, capacity) + margin) return {};
-  if (MUTANT(memory_budget_admits_all)) return {};
   SOMETIMES(memory_budget_refuses);
   ++budget.totals_->refusals;
   if (!is_signed_in() && pending_sign_ins == 0 && bytes_ + more > share_before_sign_in(capacity))

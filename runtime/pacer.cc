@@ -8,7 +8,7 @@ namespace kahuna {
 
 void Pacer::wait_and_count() {
   WorkBudget& budget = s_.fibers().scheduler().budget;
-  if (budget.is_spent() && !MUTANT(long_work_never_yields)) {
+  if (budget.is_spent()) {
     SOMETIMES(long_work_yields);
     await<bool>(s_, [&](auto resume) {
       budget.wait(done_, [resume = std::move(resume)]() mutable { resume(true); });

@@ -33,20 +33,4 @@ bool fault_point_fires(const FaultSite& site) {
   return injector_ && injector_->fires(site);
 }
 
-#ifdef KAHUNA_MUTANTS
-namespace {
-std::string& active_mutant() {
-  static std::string name;
-  return name;
-}
-}  // namespace
-void set_active_mutant(std::string_view name) {
-  active_mutant() = name;
-}
-bool mutant_active(const char* name) {
-  const std::string& active = active_mutant();
-  return active[0] == name[0] && active == name;
-}
-#endif
-
 }  // namespace kahuna

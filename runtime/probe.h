@@ -2,7 +2,6 @@
 //
 //   SOMETIMES(raft_truncates_tail);          // a branch that a campaign must reach
 //   if (FAULT_POINT(journal_short_batch))    // a place where the contract allows something bad
-//   if (MUTANT(vote_not_persisted))          // a planted bug; constant false unless KAHUNA_MUTANTS
 //
 // Sites register themselves on first execution in a process-wide list, by name. Counting is relaxed
 // and costs one increment. FAULT_POINT is false unless an injector is installed on this thread.
@@ -58,14 +57,5 @@ inline bool counts_probe_hits = true;
     static const ::kahuna::FaultSite fault_site_(#point_name); \
     return ::kahuna::fault_point_fires(fault_site_);           \
   }())
-
-#ifdef KAHUNA_MUTANTS
-// The one active mutant of this process, by name ("" = none); see tests/mutants.txt.
-void set_active_mutant(std::string_view name);
-bool mutant_active(const char* name);
-#define MUTANT(mutant_name) (::kahuna::mutant_active(#mutant_name))
-#else
-#define MUTANT(mutant_name) (false)
-#endif
 
 }  // namespace kahuna

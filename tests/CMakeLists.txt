@@ -42,14 +42,13 @@ endfunction()
 
 kahuna_left_out(etcd_clients etcd "Go clients, Patroni and the tests of Kubernetes take long: ./dev etcd-clients runs them")
 kahuna_left_out(api_examples clients "the examples in Java and Rust take long to build: ./dev api-examples runs them")
-if(NOT KAHUNA_MUTANTS)
-  kahuna_left_out(planted_bugs sim "their tests need a build of their own: ./dev mutants and ./dev test --full run them")
-endif()
+kahuna_left_out(planted_bugs sim "they need a build of their own: ./dev mutants and ./dev test --full run them")
 
 # The project's own tools.
 kahuna_command_test(coverage COMMAND coverage/lines_test.py LABELS coverage)
 kahuna_command_test(runner COMMAND runner/runner_test.py LABELS runner COVERS cmake/suites.cmake SECONDS 20)
 kahuna_command_test(words COMMAND lint/words.py LABELS lint release-only COVERS .)
+kahuna_command_test(mutant_patches COMMAND mutants/patches_test.py LABELS lint release-only COVERS .)
 kahuna_command_test(error_texts COMMAND lint/error_texts.py LABELS lint release-only COVERS .)
 kahuna_command_test(lint_tools COMMAND lint/lint_test.py LABELS lint release-only COVERS .clang-tidy .clang-format ruff.toml
                     PACKAGES clang-format-22 clang-tidy-22 shellcheck python3-pip npm SECONDS 20)

@@ -15,7 +15,7 @@ kahuna_compile_together(cost ALONE counted_memory.cc)
 # toolchain.py reads this. The project's own flags are not in it, so a change of them is checked against the budgets.
 string(TOUPPER "${CMAKE_BUILD_TYPE}" build_type)
 file(GENERATE OUTPUT compiler.txt CONTENT "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION} ${CMAKE_SYSTEM_PROCESSOR}
-${CMAKE_CXX_FLAGS} ${CMAKE_CXX_FLAGS_${build_type}} ${KAHUNA_SANITIZE} ${KAHUNA_PROFILE} $<$<BOOL:${KAHUNA_MUTANTS}>:mutants>\n")
+${CMAKE_CXX_FLAGS} ${CMAKE_CXX_FLAGS_${build_type}} ${KAHUNA_SANITIZE} ${KAHUNA_PROFILE}\n")
 
 kahuna_command_test(cost COMMAND run ${PROJECT_BINARY_DIR} LABELS cost TARGETS cost SECONDS 30)
 kahuna_command_test(cost_budgets COMMAND budgets_test.py LABELS cost COVERS bench/cost)

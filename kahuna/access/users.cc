@@ -5,7 +5,6 @@
 
 #include "kahuna/access/secrets.h"
 #include "runtime/bytes.h"
-#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/users_generated.h"
@@ -44,9 +43,7 @@ Offset<users::Role> put_role(FlatBufferBuilder& builder, const std::string& name
 Right right_on(const Grants& grants, std::string_view name) {
   Right highest = Right::kNone;
   for (const auto& [prefix, right] : grants)
-    if (name.starts_with(prefix) ||
-        (MUTANT(grant_covers_shorter_prefixes) && prefix.starts_with(name)))
-      highest = std::max(highest, right);
+    if (name.starts_with(prefix)) highest = std::max(highest, right);
   return highest;
 }
 

@@ -3,13 +3,12 @@
 #include <algorithm>
 
 #include "kahuna/partition/format/versions.h"
-#include "runtime/probe.h"
 
 namespace kahuna::backup {
 
 Result<partition::DumpPage::Records> Layers::select(const partition::DumpPage& page,
                                                     Timestamp moment) {
-  if (page.is_whole && !MUTANT(restore_revives_forgotten_keys)) {
+  if (page.is_whole) {
     if (whole_.empty() || whole_.back().end != page.from) whole_.push_back({page.from, {}});
     whole_.back().end = page.next;
   }

@@ -4,8 +4,6 @@
 
 #include <algorithm>
 
-#include "runtime/probe.h"
-
 namespace kahuna::backup {
 namespace {
 
@@ -51,7 +49,7 @@ Pruned remove_expired(const PruneOptions& options, const Catalog& catalog) {
     for (const Stored& each : chain) {
       if (const Result<> removed = storage->remove(each.path); !removed) {
         refusals.push_back(removed.error());
-        if (!MUTANT(refused_deletion_orphans_a_backup)) break;
+        break;
       }
       ++pruned.removed;
     }

@@ -12,7 +12,6 @@
 #include "kahuna/partition/format/sequence.h"
 #include "kahuna/partition/state/keyspaces.h"
 #include "kahuna/txn/timeline.h"
-#include "runtime/probe.h"
 
 namespace kahuna::backup {
 namespace {
@@ -27,7 +26,7 @@ RestoredState::RestoredState(Target target, Host& host) : target_(std::move(targ
   founded_.cluster = ClusterId(host.random("cluster").next() | 1);
   int64_t wall_ms = host.clock->wall().nanos() / 1'000'000;
   // A time before 1970 would wrap to a timestamp that every replica refuses.
-  if (!MUTANT(restore_wraps_an_early_clock)) wall_ms = std::max<int64_t>(wall_ms, 0);
+  wall_ms = std::max<int64_t>(wall_ms, 0);
   // After a crash a cluster's clock is up to one window ahead.
   now_ = txn::timestamp_of(static_cast<uint64_t>(wall_ms) + txn::Timeline::kWindowMillis);
 }
@@ -64,8 +63,7 @@ Result<> RestoredState::add(const partition::DumpPage& page,
     ASSIGN_OR_RETURN(const auto moved, moved_ahead(position, record));
     if (moved) record.value = *moved;
     for (Timestamp* version : {&record.version, &record.created.version})
-      if (is_reset(*version) && !MUTANT(clock_reset_keeps_versions))
-        *version = Timestamp(now_.value() - 1);
+      if (is_reset(*version)) *version = Timestamp(now_.value() - 1);
     if (partition::is_record_of_users(position)) founded_.has_users = true;
     put_record(batch, position, record, kRestoredBase.index);
   }
@@ -74,7 +72,6 @@ Result<> RestoredState::add(const partition::DumpPage& page,
 }
 
 Revision RestoredState::next_token(Revision in_backup) const {
-  if (MUTANT(restore_repeats_tokens)) return in_backup;
   // A token far above the floor stems from a restore with a clock in the future. It rises at the
   // highest rate that a partition may average.
   constexpr int64_t kUsedPerMilliMax = 256, kWeekMs = int64_t{7} * 86'400'000;
@@ -98,7 +95,7 @@ uint64_t RestoredState::next_ephemeral_token(Timestamp at) const {
 
 Result<std::optional<std::string>> RestoredState::moved_ahead(std::string_view position,
                                                               const partition::RecordRow& record) {
-  if (record.tombstone || MUTANT(restore_repeats_revisions)) return std::nullopt;
+  if (record.tombstone) return std::nullopt;
   if (record.fields.type == partition::kKeyspaceType && partition::is_keyspace_root(position))
     return partition::restored_keyspace_root(record.value, earliest(record.version), now_);
   // The records of idempotency keys have the type of sequences, and a deadline.
@@ -125,7 +122,7 @@ std::optional<std::string> RestoredState::skip_numbers(std::string_view name,
 const Founded& RestoredState::finish(Timestamp at, engine::WriteBatch& batch) {
   constexpr uint64_t kClockSkewMaxMs = 60'000;
   founded_.at = at;
-  if (!MUTANT(restore_repeats_ephemeral_tokens)) state_.ephemeral_begins = next_ephemeral_token(at);
+  state_.ephemeral_begins = next_ephemeral_token(at);
   if (is_reset(at)) at = founded_.reset_to = now_;
   founded_.is_clock_behind = txn::millis_of(at) > txn::millis_of(now_) + kClockSkewMaxMs;
   const Timestamp begins = std::max(at, now_);

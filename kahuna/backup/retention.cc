@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "kahuna/txn/timeline.h"
-#include "runtime/probe.h"
 
 namespace kahuna::backup {
 namespace {
@@ -29,14 +28,13 @@ std::vector<bool> whole_chains(const Catalog& catalog, bool trusts_withheld) {
 
 bool is_younger(const Stored& stored, uint64_t seconds, Timestamp now) {
   const uint64_t age_ms = txn::millis_of(now) - txn::millis_of(std::min(stored.summary.at, now));
-  return age_ms / 1000 < seconds && !MUTANT(retention_ignores_the_age);
+  return age_ms / 1000 < seconds;
 }
 
 }  // namespace
 
 const Stored* newest_restorable(const Catalog& catalog) {
-  const std::vector<bool> is_whole =
-      whole_chains(catalog, MUTANT(retention_relies_on_an_archived_backup));
+  const std::vector<bool> is_whole = whole_chains(catalog, /*trusts_withheld=*/false);
   for (size_t i = catalog.size(); i-- > 0;)
     if (is_whole[i]) return &catalog[i];
   return nullptr;

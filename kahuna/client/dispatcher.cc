@@ -465,9 +465,7 @@ void Dispatcher::scatter(Session& session, const Error& reason) {
     Operation& operation = *slot;
     if (operation.node != session.index()) continue;
     if (operation.state == Operation::State::kSent) {
-      if (operation.writes() && !MUTANT(client_denies_what_it_sent))
-        operation.maybe_executed = true;
-      if (MUTANT(client_retries_as_new)) operation.birth.reset();
+      if (operation.writes()) operation.maybe_executed = true;
     } else if (operation.state != Operation::State::kQueued) {
       continue;
     }
@@ -566,7 +564,7 @@ void Dispatcher::on_response(Session& session, const wire::Response& response) {
     return;
   }
   // Another attempt may still change a provisional answer.
-  if (!current && response.provisional() && !MUTANT(provisional_answers_count)) return;
+  if (!current && response.provisional()) return;
   if (!well_formed(operation->kind, response)) {
     const Error reason(ErrorCode::kDamaged, "the response is malformed");
     session.drop();

@@ -29,7 +29,6 @@ bool Dispatcher::is_worth_waiting_for(const Session& session) const {
   if (session.ready()) return session.is_responsive();
   const Time now = host_.clock->now();
   if (session.resting(now)) return false;
-  if (MUTANT(client_waits_for_unreachable_nodes)) return true;
   if (session.connect_error()) return false;
   return session.state() == Session::State::kIdle ||
          now - session.opened_at() < (first_responsive() == kNoNode ? kConnectAlone : kRecheck);
@@ -82,7 +81,7 @@ size_t Dispatcher::pick(const Operation& operation) {
   if (is_stuck || first_responsive() == kNoNode) open_balancers(is_stuck);
   // After a failure the next node follows, connected or not: all connected ones may be cut off.
   const size_t count = sessions_.size();
-  const bool next = operation.avoid < count && !MUTANT(client_prefers_the_connected);
+  const bool next = operation.avoid < count;
   if (next) home_ = (operation.avoid + 1) % count;
   const auto first = [&](Session::State at_least) {
     for (size_t k = 0; k < count; ++k) {

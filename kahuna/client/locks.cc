@@ -8,7 +8,6 @@
 #include "kahuna/client/request.h"
 #include "kahuna/partition/format/position.h"
 #include "runtime/bytes.h"
-#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/kinds_generated.h"
 #include "schemas/locks_generated.h"
@@ -236,7 +235,6 @@ struct Keeper {
         renew_at, [weak = std::weak_ptr<State>(state), round = state->round] {
           if (const Shared alive = weak.lock(); alive && alive->round == round) renew(alive);
         });
-    if (MUTANT(lock_held_past_its_time)) return;
     state->end = state->host.clock->call_at(
         state->safe_until(), [weak = std::weak_ptr<State>(state), round = state->round] {
           if (const Shared alive = weak.lock(); alive && alive->round == round)
@@ -247,7 +245,7 @@ struct Keeper {
   // False: the granted hold has almost expired. Another request extends it.
   static bool begin(const Shared& state, Time ends) {
     state->ends = ends;
-    if (state->safe_until() <= state->now() && !MUTANT(lock_held_past_its_time)) return false;
+    if (state->safe_until() <= state->now()) return false;
     state->held = true;
     hold(state, ends);
     return true;
@@ -307,10 +305,8 @@ struct Keeper {
                      alive->token = answer->token;
                      // The hold did not begin before the request left.
                      const bool waited = alive->now() - sent > alive->options.ttl / 20;
-                     if (waited && !MUTANT(hold_counted_from_its_answer))
-                       return confirm(alive, until, std::move(done));
-                     if (begin(alive, (waited ? alive->now() : sent) +
-                                          std::min(answer->left, alive->options.ttl)))
+                     if (waited) return confirm(alive, until, std::move(done));
+                     if (begin(alive, sent + std::min(answer->left, alive->options.ttl)))
                        return done(true);
                      if (!goes_on) return done(false);  // replies take longer than the time to live
                    } else if (!goes_on) {

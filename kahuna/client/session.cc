@@ -131,9 +131,8 @@ void Session::lose(const Error& reason) {
 Result<> Session::send(ByteView request) {
   CHECK_EQ(state_, State::kReady);
   Result<> sent = connection_->send(codec::FrameKind::kRequest, request);
-  if (MUTANT(client_never_probes)) return sent;
   liveness_.on_use();
-  if (!MUTANT(client_waits_for_a_silent_node)) silence_.on_request();
+  silence_.on_request();
   return sent;
 }
 

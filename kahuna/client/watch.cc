@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "kahuna/client/keys.h"
-#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/kinds_generated.h"
 #include "schemas/tables.h"
@@ -155,9 +154,7 @@ struct Watch::State : std::enable_shared_from_this<State> {
       const bool ends = i + 1 == from_server.size() ||
                         from_server.Get(i + 1)->partition() != each.partition() ||
                         from_server.Get(i + 1)->index() != each.index();
-      if (each.index() > 0)
-        positions[each.partition()] =
-            each.index() - (ends || MUTANT(event_token_skips_its_entry) ? 0 : 1);
+      if (each.index() > 0) positions[each.partition()] = each.index() - (ends ? 0 : 1);
       events.push_back({.what = Event::What(each.what()),
                         .key = text_of(each.key()),
                         .value = text_of(each.value()),

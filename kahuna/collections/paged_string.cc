@@ -6,7 +6,6 @@
 #include "kahuna/collections/encoding.h"
 #include "kahuna/collections/format.h"
 #include "kahuna/partition/format/hidden_keys.h"
-#include "runtime/probe.h"
 
 namespace kahuna::collections {
 namespace {
@@ -118,7 +117,7 @@ Result<> StoredString::write(size_t offset, std::string_view bytes) {
     page.resize(std::max(page.size(), at - begin));
     if (from < at) page.replace(from - begin, at - from, bytes.substr(from - offset, at - from));
   }
-  size_ = MUTANT(paged_string_ends_at_a_write) ? end : std::max(size_, end);
+  size_ = std::max(size_, end);
   return {};
 }
 

@@ -131,7 +131,7 @@ size_t Pages::dirty_bytes() const {
 Result<> Pages::flush() {
   std::map<uint64_t, std::string> parts;  // empty: removed
   for (const auto& [number, old] : std::exchange(parts_, {}))
-    if (dirty_.contains(number) || MUTANT(read_node_loses_its_parts))
+    if (dirty_.contains(number))
       for (const uint64_t part : old.numbers) parts[part];
   for (auto& [number, bytes] : dirty_) {
     if (bytes.size() > kStoredBytesMax)

@@ -6,7 +6,6 @@
 #include "kahuna/collections/encoding.h"
 #include "runtime/level_refusal.h"
 #include "runtime/levels.h"
-#include "runtime/probe.h"
 
 namespace kahuna::collections {
 namespace {
@@ -90,7 +89,7 @@ Result<> Stream::append(StreamId id, Fields fields) {
   if (header_.size++ == 0) summary_.first_id = id;
   summary_.history.last_id = id;
   ++summary_.history.entries_added;
-  if (!MUTANT(stream_entry_wakes_nobody)) ++summary_.version.signals;
+  ++summary_.version.signals;
   return {};
 }
 

@@ -3,7 +3,6 @@
 #include <vector>
 
 #include "kahuna/collections/encoding.h"
-#include "runtime/probe.h"
 
 namespace kahuna::collections {
 namespace {
@@ -230,8 +229,7 @@ Result<> StreamGroups::put_pending(const Group& group, const Consumer& owner,
   ASSIGN_OR_RETURN(const uint64_t before, owner_of(group, entry.id));
   const std::string id = id_key(entry.id);
   if (before != owner.number) {
-    if (before != 0 && !MUTANT(stream_claim_keeps_old_owner))
-      RETURN_IF_ERROR(tree().erase(owned_prefix(group, before) + id));
+    if (before != 0) RETURN_IF_ERROR(tree().erase(owned_prefix(group, before) + id));
     RETURN_IF_ERROR(tree().put({.key = owned_prefix(group, owner.number) + id}));
   }
   return tree().put({pending_prefix(group) + id,

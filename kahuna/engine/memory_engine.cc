@@ -473,7 +473,7 @@ Result<uint64_t> MemoryEngine::scrub(Suspend suspend, size_t bytes_per_second) {
 void MemoryEngine::finish(Result<> result) {
   std::unique_lock lock(mutex_);
   if (result) {
-    flushed_ = MUTANT(flush_covers_what_came_meanwhile) ? applied_ : cut_;
+    flushed_ = cut_;
     if (job_) {
       last_image_ = job_->name.number;
       delta_bytes_ = job_->name.full ? 0 : delta_bytes_ + job_->bytes;

@@ -511,12 +511,11 @@ void RocksEngine::finish_soon(Result<> result) {
 
 void RocksEngine::finish(Result<> result) {
   if (result) {
-    flushed_ = MUTANT(flush_covers_what_came_meanwhile) ? applied_ : cut_;
+    flushed_ = cut_;
     garbage_.flush_ended();
     consider_sweep();
   } else if (const ErrorCode code = result.error().code;
-             code == ErrorCode::kOverloaded ||
-             (code == ErrorCode::kNoSpace && !MUTANT(engine_stays_full))) {
+             code == ErrorCode::kOverloaded || code == ErrorCode::kNoSpace) {
     if (code == ErrorCode::kNoSpace) SOMETIMES(rocks_engine_flush_finds_disk_full);
     unflushed_ = true;
     unflushed_bytes_ += flushing_bytes_;

@@ -36,7 +36,7 @@ IOStatus persistent(const File& file, uint64_t offset, size_t n, Slice* result, 
   IOStatus status = read(offset, n, result, scratch);
   if (!failed(status)) return status;
   const size_t unit = file.use_direct_io() ? file.GetRequiredBufferAlignment() : 1;
-  if (n <= unit || MUTANT(read_repeated_whole)) {
+  if (n <= unit) {
     for (int i = 1; i < kReadAttempts && failed(status); ++i)
       status = read(offset, n, result, scratch);
     if (!failed(status)) return status;

@@ -90,7 +90,7 @@ class Pass {
   Result<> outcome() {
     if (has_missed()) return CachedReads::miss(fetch());
     if (!at_.status().ok()) return fail(error_of(at_.status()));
-    if (!witness_.saw_failure() || MUTANT(scan_passes_over_damage)) return {};
+    if (!witness_.saw_failure()) return {};
     SOMETIMES(rocks_engine_reads_what_iterator_forgot);
     const std::string reached =
         at_.Valid() && !scan_.descending ? at_.key().ToString() + '\0' : std::string(scan_.to);

@@ -59,7 +59,7 @@ class SupersededFilterFactory final : public rocksdb::CompactionFilterFactory {
   std::unique_ptr<rocksdb::CompactionFilter> CreateCompactionFilter(
       const rocksdb::CompactionFilter::Context&) override {
     rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);  // of the job's thread
-    if (needed_->views.load() > 0 && !MUTANT(views_do_not_hold_rows)) {
+    if (needed_->views.load() > 0) {
       SOMETIMES(rocks_engine_keeps_rows_for_a_view);
       return nullptr;
     }

@@ -5,7 +5,6 @@
 #include "kahuna/client/keys.h"
 #include "kahuna/collections/key_expiry.h"
 #include "kahuna/partition/format/hidden_keys.h"
-#include "runtime/probe.h"
 
 namespace kahuna::importer {
 namespace {
@@ -124,17 +123,16 @@ Result<bool> KeyWriter::stage(Suspend s, const StoredKey& key, Pages& pages) {
   };
   ASSIGN_OR_RETURN(const auto begun, await<Result<client::WriteReply>>(s, begin));
   Revision revision = begun.revision;
-  const bool checks_marker = !MUTANT(import_names_a_removed_tree);
   for (uint64_t next = 1; next != 0; revision = revision.next()) {
     client::BatchedWrite renewal{.key = marker,
                                  .ttl_ms = static_cast<uint64_t>(options_.staging_ttl.millis())};
-    if (checks_marker) renewal.if_revision = revision;
+    renewal.if_revision = revision;
     ASSIGN_OR_RETURN(renewal.companions, take_pages(key, pages, next));
     ASSIGN_OR_RETURN(const uint64_t count, send(s, {std::move(renewal)}));
     if (count == 0) return commit_refused();
   }
   Writes ending;
-  if (checks_marker) ending.push_back({.key = marker, .deletes = revision});
+  ending.push_back({.key = marker, .deletes = revision});
   const Time now = s.fibers().clock().now();
   const client::BatchedWrite last = write_of(key, ending, now);
   ASSIGN_OR_RETURN(const uint64_t count, send(s, {last}));

@@ -7,7 +7,6 @@
 #include "kahuna/rdb/builder.h"
 #include "kahuna/text/encoding.h"
 #include "kahuna/text/writer.h"
-#include "runtime/probe.h"
 
 namespace kahuna::importer {
 namespace {
@@ -34,7 +33,7 @@ Result<bool> pass_on(rdb::FileReader& file, const rdb::Record& record, const Rdb
   if (!value) return leave_out(value.error());
   if (!*value) return false;
   StoredKey key{.name = *name, .value = **std::move(value), .is_held = job.holds_keys};
-  const bool expires = record.expires_ms != rdb::kNever && !MUTANT(import_drops_the_expiry);
+  const bool expires = record.expires_ms != rdb::kNever;
   key.expire_after(
       expires ? std::optional(std::max<int64_t>(record.expires_ms, 0) - now_ms) : std::nullopt, now,
       now_ms);

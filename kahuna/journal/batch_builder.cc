@@ -5,7 +5,6 @@
 
 #include "runtime/check.h"
 #include "runtime/hash.h"
-#include "runtime/probe.h"
 
 namespace kahuna::journal {
 namespace {
@@ -42,7 +41,7 @@ void BatchBuilder::plan(ByteView records, const SegmentHeader& segment) {
   carried_.clear();
   if (segment.defers_headers()) {
     const size_t missing = kRecordsBytesMin - std::min(kRecordsBytesMin, records.size());
-    if (segment.id == previous_segment_ && !MUTANT(header_not_carried))
+    if (segment.id == previous_segment_)
       append_carried(carried_, previous_number_, previous_items_, missing, is_previous_packed_);
     else if (missing > 0)
       append_carried(carried_, 0, {}, missing);

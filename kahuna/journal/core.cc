@@ -108,14 +108,13 @@ Result<> Core::append(PartitionId id, const raft::Persist& persist, Callback<voi
     CHECK_EQ(state.vote_incarnation | kUncertainBit, group.queued.vote_incarnation | kUncertainBit);
   }
   const uint64_t commit = std::max(state.commit, persist.commit.value());
-  state.commit = std::min(commit, std::max(state.commit, vouched(group, persist)));
+  state.commit = std::min(commit, std::max(state.commit, vouched(persist)));
   if (!persist.entries.empty() && group.queued_last == state.released)
     state.released = std::max(state.released, persist.entries[0].index.value() - 1);
   bool vote_due = !same_hard_state(state, group.queued);
   bool write = vote_due || !persist.entries.empty();
   bool state_due = write && (group.state_due || !(state == group.queued));
   if (state != group.queued && !write) group.state_due = true;
-  if (MUTANT(hard_state_not_written)) state = with_hard_state(state, {});
   group.queued = state;
   if (state_due) queue_state(group);
   if (vote_due) votes_.push_back(queue_end_);
@@ -137,10 +136,9 @@ Result<> Core::append(PartitionId id, const raft::Persist& persist, Callback<voi
 
 // The highest commit index for a state record that precedes these entries. A crash may end the
 // journal between the two. A higher index would then cover replaced or missing entries.
-uint64_t Core::vouched(const GroupIndex& group, const raft::Persist& persist) const {
+uint64_t Core::vouched(const raft::Persist& persist) {
   if (persist.entries.empty()) return UINT64_MAX;
   const uint64_t cut = std::max(persist.entries[0].index, persist.restored.next()).value();
-  if (cut > group.queued_last && MUTANT(commit_noted_before_its_entries)) return UINT64_MAX;
   if (persist.commit.value() >= cut) SOMETIMES(journal_notes_a_commit_later);
   return cut - 1;
 }
@@ -312,9 +310,7 @@ bool Core::awaits_headers(const Segment& segment) const {
   if (FAULT_POINT(journal_awaits_a_header)) return true;
   const uint64_t first = (segment.first_batch != 0 ? segment.first_batch : flight_.number) +
                          (segment.header.for_seal ? 1 : 0);
-  return (flight_.number <= first && !MUTANT(first_header_deferred)) ||
-         (!votes_.empty() && !MUTANT(header_of_a_vote_deferred)) ||
-         headers_.bytes() > kDeferredBytesMax;
+  return flight_.number <= first || !votes_.empty() || headers_.bytes() > kDeferredBytesMax;
 }
 
 // Bytes of the whole records that the next batch takes.
@@ -382,15 +378,11 @@ void Core::write(bool body, Segment& segment, uint64_t offset, ByteView bytes) {
   auto done = [self = shared_from_this(), body, unit = segment.header.unit](Result<size_t> n) {
     self->written(body, unit, std::move(n));
   };
-  if (MUTANT(ack_before_sync_journal))
-    segment.file->write_at(offset, bytes, std::move(done));
-  else
-    segment.file->write_durably_at(offset, bytes, std::move(done));
+  segment.file->write_durably_at(offset, bytes, std::move(done));
 }
 
 void Core::written(bool body, uint32_t unit, Result<size_t> result) {
   if (closed_ || fatal_) return;
-  if (!result && MUTANT(failed_sync_tried_again)) return body ? write_body() : write_headers();
   if (!result) return fail_for_good(std::move(result.error()));
   // Unbuffered files go on at a whole unit only.
   const size_t progress = round_down(*result, unit);
@@ -410,8 +402,7 @@ void Core::written(bool body, uint32_t unit, Result<size_t> result) {
 
 void Core::synced() {
   flight_.active = false;
-  const uint64_t followed = MUTANT(vote_in_the_last_batch) ? flight_.end : synced_end_;
-  while (!votes_.empty() && votes_.front() <= followed) votes_.pop_front();
+  while (!votes_.empty() && votes_.front() <= synced_end_) votes_.pop_front();
   synced_end_ = flight_.end;
   ++statistics_.batches;
   index_.apply(builder_.items(), flight_.segment->life());

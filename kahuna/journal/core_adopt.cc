@@ -20,7 +20,6 @@ Result<> Core::adopt_group(Suspend suspend, PartitionId id, RecoveredGroup& foun
   release(id, found.released);
   raft::Persist persist;
   persist.hard_state = found.hard_state;
-  if (MUTANT(adopted_vote_forgotten)) persist.hard_state.vote = {};
   persist.commit = found.commit;
   size_t bytes = 0;
   for (raft::Entry& entry : found.entries) {
@@ -34,7 +33,7 @@ Result<> Core::adopt_group(Suspend suspend, PartitionId id, RecoveredGroup& foun
     persist.entries.push_back(std::move(entry));
   }
   RETURN_IF_ERROR(append_when_possible(suspend, id, std::move(persist)));
-  if (!found.faulty.empty() && !MUTANT(adopted_damage_forgotten)) {
+  if (!found.faulty.empty()) {
     SOMETIMES(journal_adopts_faulty_tail);
     queue_faulty(index_.group(id.value()), found.faulty);
   }

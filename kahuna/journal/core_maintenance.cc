@@ -200,7 +200,7 @@ std::vector<LogRange> Core::queue_from_memory(uint32_t life, size_t bytes_max) {
   for (auto& [id, group] : index_.groups()) {
     bool state_due = group.state_life == life;
     for (const Extent& extent : group.extents) {
-      if (extent.life != life || (extent.faulty && MUTANT(lost_base_keeps_its_segment))) continue;
+      if (extent.life != life) continue;
       state_due |= extent.first <= group.queued.released;  // it says so
       const uint64_t first = std::max(extent.first, group.queued.released + 1);
       const size_t earlier = missing.size();
@@ -224,7 +224,7 @@ std::vector<LogRange> Core::queue_from_memory(uint32_t life, size_t bytes_max) {
         copied += record_bytes(entry->payload.size());
       }
     }
-    if (!state_due || MUTANT(idle_votes_not_copied)) continue;
+    if (!state_due) continue;
     queue_state(group);
     ++statistics_.copied;
   }
@@ -255,8 +255,7 @@ size_t Core::queue_copies(const SegmentImage& image, const Segment& front) {
       SOMETIMES(journal_copies_around_damage);
       lost = true;
       for (const RangeItem& range : batch.items.ranges)
-        if (!MUTANT(lost_batch_replaces_nothing))
-          cut(static_cast<RecordType>(range.type), range.group, range.first);
+        cut(static_cast<RecordType>(range.type), range.group, range.first);
       body_at += batch.body_bytes;
       header_end -= batch.header_bytes;
       continue;
@@ -286,9 +285,8 @@ size_t Core::queue_copies(const SegmentImage& image, const Segment& front) {
   }
   // Nothing else pins the segment: reading it once more would find as little.
   if (lost && live.empty()) uncopyable_life_ = front.life();
-  const auto how = MUTANT(copies_from_disk_cut) ? RecordType::kEntry : RecordType::kCopied;
   size_t before = queue_.size();
-  for (const auto& [key, entry] : live) append_entry(queue_, how, key.first, entry);
+  for (const auto& [key, entry] : live) append_entry(queue_, RecordType::kCopied, key.first, entry);
   queue_end_ += queue_.size() - before;
   return live.size();
 }

@@ -79,11 +79,10 @@ ScrubReport Core::scrub(Suspend suspend, size_t bytes_per_second) {
   std::vector<SegmentPtr> all(used_.begin(), used_.end()), found;
   all.insert(all.end(), spares_.begin(), spares_.end());
   all.insert(all.end(), free_.begin(), free_.end());
-  if (MUTANT(scrub_skips_a_segment) && used_.size() > 1) all.erase(all.begin());
   for (const SegmentPtr& segment : all) {
     auto damage = scrub_segment(suspend, segment, pace, report.bytes);
     if (closed_ || fatal_) return report;
-    if (!damage || MUTANT(scrub_keeps_silent)) continue;
+    if (!damage) continue;
     report.damaged.push_back(std::move(*damage));
     found.push_back(segment);
     segment->damaged = true;

@@ -85,7 +85,7 @@ Result<> Core::begin_segment(Suspend suspend, Recovery& found) {
     // A journal without any segment is one that was lost (Options::must_exist).
     const bool only =
         used_.empty() && !found.last && found.superseded.empty() && found.free.size() == 1;
-    if (only && !MUTANT(last_segment_makes_room)) return fail(std::move(created.error()));
+    if (only) return fail(std::move(created.error()));
     RETURN_IF_ERROR(remove_last_free(suspend, found));
   }
 }
@@ -119,7 +119,7 @@ Result<> Core::write_seal(Suspend suspend, Recovery& found) {
 // batch in it. The oldest has it as it was first written, and stays until a batch follows, as
 // `last` does.
 void Core::leave_superseded(Recovery& found) {
-  if (found.superseded.empty() || MUTANT(superseded_segments_forgotten)) return;
+  if (found.superseded.empty()) return;
   replaced_.push_back(found.superseded.front());
   found.free.insert(found.free.end(), found.superseded.begin() + 1, found.superseded.end());
 }

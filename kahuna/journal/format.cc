@@ -5,7 +5,6 @@
 
 #include "runtime/check.h"
 #include "runtime/hash.h"
-#include "runtime/probe.h"
 
 namespace kahuna::journal {
 namespace {
@@ -142,7 +141,7 @@ Sector inspect_sector(const SegmentId& id, uint64_t offset, ByteView sector) {
     return result;
   }
   bool intact = crc32c(sector.first(kSectorBytes - 4), journal_seed(id.journal)) == trailer.crc;
-  if (!intact && !MUTANT(crc_not_checked)) return result;
+  if (!intact) return result;
   if (trailer.batch > kBatchMax) return result;
   result.zone = trailer.where & kHeaderFlag ? Zone::kHeader : Zone::kBody;
   result.seal = trailer.where & kSealFlag;
@@ -153,7 +152,7 @@ Sector inspect_sector(const SegmentId& id, uint64_t offset, ByteView sector) {
   bool here = trailer.file == id.file && (trailer.where & kWhereMask) == offset / kSectorBytes;
   if (!here)
     result.state = SectorState::kForeign;
-  else if (trailer.life == id.life || MUTANT(old_segment_reused))
+  else if (trailer.life == id.life)
     result.state = SectorState::kWritten;
   else  // A life of this file still to come cannot be: then the segment's header went back in time.
     result.state = trailer.life < id.life ? SectorState::kUnwritten : SectorState::kForeign;

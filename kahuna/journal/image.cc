@@ -86,8 +86,7 @@ Sector SegmentImage::sector_at(uint64_t offset) const {
 std::optional<Preamble> SegmentImage::preamble_at(uint64_t offset, uint64_t number) const {
   if (offset + kSectorBytes > header_.bytes) return std::nullopt;
   Sector sector = sector_at(offset);
-  if (sector.state != SectorState::kWritten || !sector.first ||
-      (sector.batch != number && !MUTANT(old_segment_reused)))
+  if (sector.state != SectorState::kWritten || !sector.first || sector.batch != number)
     return std::nullopt;
   Preamble preamble;
   std::memcpy(&preamble, bytes_at(offset).data(), sizeof(preamble));
@@ -203,7 +202,7 @@ void SegmentImage::judge_body(uint64_t number, uint64_t body_at, uint64_t length
   for (uint64_t i = 0; i < sectors_for(length); ++i) {
     Sector sector = sector_at(body_at + i * kSectorBytes);
     bool good = sector.state == SectorState::kWritten && sector.zone == Zone::kBody &&
-                (sector.batch == number || MUTANT(old_segment_reused));
+                sector.batch == number;
     whole &= good;
     result.seen |= good;
     result.seal |= good && sector.seal;
@@ -212,18 +211,14 @@ void SegmentImage::judge_body(uint64_t number, uint64_t body_at, uint64_t length
   }
   auto preamble = preamble_at(body_at, number);
   if (!preamble || preamble->length != length || preamble->body_crc != crc) return;
-  if (!whole && !MUTANT(torn_tail_accepted)) return;
+  if (!whole) return;
   std::vector<std::byte> body = gather(body_at, length);
   ByteView records = ByteView(body).subspan(sizeof(Preamble));
-  bool trusting =
-      MUTANT(crc_not_checked) || MUTANT(torn_tail_accepted) || MUTANT(old_segment_reused);
-  if (!trusting &&
-      (crc32c(records) != crc || !records_good(records, header_.id, number, sizeof(Preamble))))
+  if (crc32c(records) != crc || !records_good(records, header_.id, number, sizeof(Preamble)))
     return;
   result.body_good = true;
   result.links = BatchLinks{preamble->synced, preamble->oldest_batch, preamble->oldest_life};
   body.erase(body.begin(), body.begin() + static_cast<ptrdiff_t>(sizeof(Preamble)));
-  if (trusting) body.resize(whole_records(body));
   result.body = std::move(body);
 }
 
@@ -249,12 +244,6 @@ void SegmentImage::judge_header(uint64_t number, uint64_t begin, const SlotHead&
   result.header_good = true;
   if (!result.links) result.links = BatchLinks{like.synced, like.oldest_batch, like.oldest_life};
   result.items = std::move(items);
-}
-
-size_t whole_records(ByteView records) {
-  size_t at = 0;
-  while (auto record = parse_record(records.subspan(at))) at += record->bytes;
-  return at;
 }
 
 bool records_good(ByteView records, const SegmentId& id, uint64_t batch, uint64_t first_offset) {

@@ -77,7 +77,7 @@ class SegmentImage {
           sector_at(header_.bytes - at - kSectorBytes).state != SectorState::kCorrupt)
         return false;
     }
-    return !header_.for_seal || !MUTANT(lost_seal_passed_over);
+    return true;
   }
   // The header zone shows no more than one batch from `header_end` downwards.
   bool has_one_header_at_most(uint64_t header_end) const {
@@ -98,9 +98,7 @@ class SegmentImage {
   Judgement judge(uint64_t number, uint64_t body_at, uint64_t header_end) const;
 
  private:
-  bool header_proves_tears() const {
-    return !header_.defers_headers() || MUTANT(deferred_header_proves_a_tear);
-  }
+  bool header_proves_tears() const { return !header_.defers_headers(); }
   Sector sector_at(uint64_t offset) const;
   ByteView bytes_at(uint64_t offset) const { return bytes_.sector(offset); }
   // The first `length` payload bytes of the sectors from `offset` on.
@@ -127,8 +125,6 @@ class SegmentImage {
   std::vector<std::pair<uint32_t, uint64_t>> foreign_;
 };
 
-// Length of the longest prefix that is whole, well-formed records.
-size_t whole_records(ByteView records);
 // Whether a logical body, without its preamble, is a whole number of well-formed records whose
 // checksums hold at this place.
 bool records_good(ByteView records, const SegmentId& id, uint64_t batch, uint64_t first_offset);

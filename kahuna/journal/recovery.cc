@@ -61,7 +61,7 @@ class Recoverer {
   bool is_misdirected(uint32_t life, uint64_t batch) const;
   // So one after that batch was begun.
   bool is_misdirected_after(uint32_t life, uint64_t batch) const {
-    return is_misdirected(life, batch + 1) && !MUTANT(misdirected_batch_never_begun);
+    return is_misdirected(life, batch + 1);
   }
   Result<> drop_torn_seals();
   Result<> check_next_segment();
@@ -208,7 +208,7 @@ Result<> Recoverer::drop_torn_seals() {
          (seal.body_bytes > 0 &&
           image->judge(last.batch_min + 1, kBodyZone + seal.body_bytes, end - seal.header_bytes)
               .unwritten));
-    if (!nothing_behind && !MUTANT(lost_seal_passed_over)) {
+    if (!nothing_behind) {
       SOMETIMES(journal_seal_without_end);
       // With its header it counts like any batch whose body is lost, ahead of a garbled one.
       if (seal.header_good) return {};
@@ -267,7 +267,7 @@ Result<> Recoverer::walk() {
                                            segment_name(chain_[at].segment->header.id.file));
     RETURN_IF_ERROR(walk_segment(chain_[at], cut));
   }
-  if (lost_seal_ == next_ && !MUTANT(lost_seal_passed_over)) {
+  if (lost_seal_ == next_) {
     SOMETIMES(journal_seal_lost_with_what_it_replaced);
     faulty_ = std::move(lost_seal_items_);
   }
@@ -325,7 +325,7 @@ Result<> Recoverer::judge_last(const SegmentImage& image, const Segment& segment
   const bool misdirected = is_misdirected(segment.life(), next_);
   if (last.header_good) {
     bool torn = last.unwritten && !misdirected && !options_.distrust_tears;
-    if (torn || MUTANT(faulty_tail_truncated)) {
+    if (torn) {
       SOMETIMES(journal_torn_body);
       return {};
     }
@@ -346,8 +346,7 @@ Result<> Recoverer::judge_last(const SegmentImage& image, const Segment& segment
   }
   // A disk that may lose a write has perhaps lost the header, and then the body rotted.
   const bool suspicious = options_.distrust_tears && last.corrupt;
-  if (last.unwritten && !suspicious &&
-      (!misdirected || MUTANT(misdirected_header_passed_over))) {
+  if (last.unwritten && !suspicious && !misdirected) {
     if (last.seen) SOMETIMES(journal_torn_batch);
     return {};
   }
@@ -357,8 +356,7 @@ Result<> Recoverer::judge_last(const SegmentImage& image, const Segment& segment
 // A power loss garbles one batch at most. The loss of more may include an acknowledged vote.
 Result<> Recoverer::accept_garbled(const SegmentImage& image, const Segment& segment,
                                    uint64_t body_at, uint64_t header_end, uint64_t batch) {
-  if (is_misdirected(segment.life(), batch) || !image.has_one_header_at_most(header_end) ||
-      MUTANT(garbled_batch_stops_the_node))
+  if (is_misdirected(segment.life(), batch) || !image.has_one_header_at_most(header_end))
     return lost_without_trace(segment, body_at, batch);
   SOMETIMES(journal_garbled_last_batch);
   is_uncertain_ = true;
@@ -392,7 +390,7 @@ void Recoverer::plan_seal() {
       segment.header_low += held_->header_bytes;
       if (segment.first_batch == held_->number) segment.first_batch = 0;
       out_.seal_batch = held_->number;
-      if (!MUTANT(replay_skips_last)) out_.seal_records = std::move(held_->records);
+      out_.seal_records = std::move(held_->records);
       held_.reset();
     }
     out_.replay.apply_body(out_.seal_records, out_.next_life);
@@ -418,7 +416,7 @@ void Recoverer::plan_seal() {
 
 Result<Recovery> recover(Suspend suspend, const SegmentPlace& place, const Options& options) {
   ASSIGN_OR_RETURN(Recovery found, Recoverer(suspend, place, options).run());
-  if (found.journal == 0 && options.must_exist && !MUTANT(lost_journal_begins_anew)) {
+  if (found.journal == 0 && options.must_exist) {
     SOMETIMES(journal_is_gone);
     return fail(
         ErrorCode::kDamaged,

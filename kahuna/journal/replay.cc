@@ -16,7 +16,7 @@ Replay::Group& Replay::group(uint64_t id) {
 void Replay::apply_body(ByteView records, uint32_t life) {
   for (size_t at = 0; at < records.size();) {
     auto record = parse_record(records.subspan(at));
-    if (!record) return;  // Only a mutant gets here: judge() has checked them all.
+    if (!record) return;  // never happens: judge() has checked them all
     apply(*record, life);
     at += record->bytes;
     ++records_;

@@ -74,7 +74,7 @@ Result<size_t> read_part(Suspend suspend, SegmentPtr segment, uint64_t offset,
                              [segment, buffer, report = std::move(report)](
                                  Result<size_t> result) mutable { report(std::move(result)); });
     });
-    if (!n && ++failed < attempts && !MUTANT(read_not_repeated)) {
+    if (!n && ++failed < attempts) {
       SOMETIMES(journal_reads_again);
       continue;
     }

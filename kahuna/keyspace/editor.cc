@@ -68,7 +68,7 @@ void Editor::commit(const std::vector<Pair>& changes) {
     if (is_large)
       places.push_back(place);
     else
-      write_change(changes[i], place, is_last || MUTANT(keyspace_one_event_per_revision));
+      write_change(changes[i], place, is_last);
     if (!is_last && is_shared(place) && ++sharers < kSharersMax &&
         changes[i].key < changes[i + 1].key)
       continue;
@@ -151,8 +151,7 @@ void Editor::write_change(const Pair& pair, Place place, bool is_last) {
   root_.status.bytes += int64_t(change.size());
   root_.status.keys += int(pair.version > 0) - int(old.version > 0);
   if (old.lease == pair.lease) return;
-  if (old.lease != 0 && !(pair.version > 0 && MUTANT(keyspace_keeps_keys_attached)))
-    records_.remove(name(Shelf::kAttached, number_part(old.lease) + key));
+  if (old.lease != 0) records_.remove(name(Shelf::kAttached, number_part(old.lease) + key));
   if (pair.lease != 0) records_.put(name(Shelf::kAttached, number_part(pair.lease) + key), {});
 }
 
@@ -203,7 +202,6 @@ Lease Editor::prolong(int64_t id, int64_t seconds) {
 size_t Editor::end_lease(int64_t id) {
   std::vector<Pair> deletions;
   for (std::string& key : keys_of(id, {}, kChangesMax)) deletions.push_back({std::move(key)});
-  if (MUTANT(keyspace_lease_leaves_a_key) && !deletions.empty()) deletions.pop_back();
   commit(deletions);
   if (deletions.size() == kChangesMax)
     prolong(id, 0);
@@ -275,8 +273,7 @@ size_t Editor::sweep_history() {
     records_.remove_once(change_name(mark.place, key));
     status.bytes -= int64_t(sizeof mark + key.size());
     const Mark last = newest(key);
-    if (last.place == mark.place || MUTANT(keyspace_sweeps_reborn_keys))
-      records_.remove(name(last.shelf(), key_part(key)));
+    if (last.place == mark.place) records_.remove(name(last.shelf(), key_part(key)));
   }
   const bool is_swept = revision_at(root_.swept) >= status.compacted;
   const size_t more = is_swept ? release_replaced(released) : 0;

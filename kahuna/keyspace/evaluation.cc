@@ -87,10 +87,9 @@ bool Evaluation::holds(const Compare& condition) {
     return order != 0;
   };
   std::optional<bool> all_hold;  // none: the range is empty
-  scan(condition.keys, revision_, MUTANT(keyspace_compares_after_steps),
-       [&](const Entries& entries) {
-         all_hold = all_hold.value_or(true) && std::ranges::all_of(entries, holds_for);
-       });
+  scan(condition.keys, revision_, /*sees_changes=*/false, [&](const Entries& entries) {
+    all_hold = all_hold.value_or(true) && std::ranges::all_of(entries, holds_for);
+  });
   return !is_refused() &&
          (all_hold ? *all_hold : condition.field != Field::kValue && holds_for({}));
 }
@@ -99,16 +98,12 @@ void Evaluation::put(const Step& step, StepReply& reply) {
   Entries found;
   scan(step.keys, revision_, /*sees_changes=*/false, [&](Entries& one) { found.swap(one); });
   if (found.empty() && (step.keeps_value || step.keeps_lease)) return refuse(Refusal::kKeyNotFound);
-  if (step.lease != 0 && !is_repeat_ && view_.lease(step.lease).granted_seconds == 0 &&
-      !MUTANT(keyspace_takes_ended_leases))
+  if (step.lease != 0 && !is_repeat_ && view_.lease(step.lease).granted_seconds == 0)
     return refuse(Refusal::kLeaseNotFound);
   const Mark old = found.empty() ? Mark{.created = revision_ + 1} : found[0].mark;
   if (step.wants_previous && !found.empty()) reply.pairs.push_back(whole(found[0]));
   change({step.keys.key, step.keeps_value ? value_of(found[0]) : step.value, old.created,
-          revision_ + 1, old.version + 1,
-          step.keeps_lease || (step.lease == 0 && MUTANT(etcd_put_keeps_the_old_lease))
-              ? old.lease
-              : step.lease});
+          revision_ + 1, old.version + 1, step.keeps_lease ? old.lease : step.lease});
 }
 
 void Evaluation::remove(const Step& step, StepReply& reply) {

@@ -6,7 +6,6 @@
 #include "kahuna/keyspace/evaluation.h"
 #include "kahuna/keyspace/uploads.h"
 #include "runtime/check.h"
-#include "runtime/probe.h"
 
 namespace kahuna::keyspace {
 namespace {
@@ -18,7 +17,7 @@ Lease granted(const Request& request) {
 
 Lease renew(Editor& editor, int64_t id) {
   const Lease lease = editor.lease(id);
-  if (lease.granted_seconds == 0 || MUTANT(keyspace_forgets_renewals)) return lease;
+  if (lease.granted_seconds == 0) return lease;
   return editor.prolong(id, lease.granted_seconds);
 }
 
@@ -159,7 +158,7 @@ void prefetch(Records& records, const Request& request) {
 Reply repeat(Records& records, const Request& request, const Receipt& receipt) {
   View view(records);
   Reply reply{Refusal(receipt.refusal), view.root().status};
-  if (!MUTANT(keyspace_repeats_the_newest_revision)) reply.status.revision = receipt.after;
+  reply.status.revision = receipt.after;
   if (reply.refusal != Refusal::kNone) return reply;
   if (request.what == Request::What::kGrant) reply.leases = {granted(request)};
   if (request.what == Request::What::kRunUpload) {

@@ -1,7 +1,5 @@
 #include "kahuna/keyspace/uploads.h"
 
-#include "runtime/probe.h"
-
 namespace kahuna::keyspace {
 
 std::string StoredUpload::piece_name(int64_t number) const {
@@ -36,7 +34,6 @@ Refusal StoredUpload::join(Records& records, int64_t pieces, Request& whole) con
   std::optional<Request> decoded = decode_request(body);
   if (!decoded) return Refusal::kMalformed;
   whole.step = std::move(decoded->step);
-  if (MUTANT(etcd_upload_loses_its_comparisons)) whole.step.compares.clear();
   return check_upload(whole.step);
 }
 

@@ -129,8 +129,7 @@ View::Scan View::scan(const Keys& keys, int64_t revision, size_t most) {
   take(Shelf::kKey, keys);
   if (revision < root_.status.revision && scan.next != keys.key)
     take(Shelf::kDeleted, {keys.key, scan.next.empty() ? keys.end : scan.next});
-  if (!MUTANT(keyspace_reads_the_newest_only))
-    for (Entry& entry : scan.entries) entry.mark = as_of(entry, revision);
+  for (Entry& entry : scan.entries) entry.mark = as_of(entry, revision);
   std::erase_if(scan.entries, [](const Entry& entry) { return entry.mark.version == 0; });
   return scan;
 }
@@ -140,7 +139,7 @@ void View::read_events(const Request& request, Reply& reply) {
   const bool goes_on = !request.cursor.empty();
   const int64_t first =
       goes_on ? revision_at(number_in(request.cursor)) : std::max<int64_t>(request.revision, 1);
-  if ((first < status.compacted && !MUTANT(keyspace_skips_compacted_events)) || is_skipped(first)) {
+  if (first < status.compacted || is_skipped(first)) {
     reply.refusal = Refusal::kCompacted;
     reply.restored = jumps_.empty() ? 0 : jumps_.back().to;
     return;

@@ -8,7 +8,6 @@
 #include "kahuna/main/loop_world.h"
 #include "kahuna/main/process_limits.h"
 #include "kahuna/main/server.h"
-#include "runtime/probe.h"
 #if __has_include("sim/cli/command.h")
 #include "sim/cli/command.h"
 #include "sim/cli/command_check.h"
@@ -52,9 +51,6 @@ int run(int argc, char** argv) {
 }  // namespace kahuna
 
 int main(int argc, char** argv) {
-#ifdef KAHUNA_MUTANTS
-  if (const char* name = std::getenv("KAHUNA_MUTANT")) kahuna::set_active_mutant(name);
-#endif
   kahuna::console::open_missing_descriptors();
   kahuna::explain_thread_limit();
   kahuna::net::keep_child_statuses();

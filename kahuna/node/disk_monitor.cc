@@ -26,7 +26,7 @@ constexpr Duration kStallNoticeInterval = Duration::seconds(60);
 
 void DiskMonitor::make_room_to_start(Suspend s) const {
   Volume* volume = host_.disk->volume();
-  if (!volume || MUTANT(start_leaves_the_reserve)) return;
+  if (!volume) return;
   const auto space =
       await<Result<VolumeSpace>>(s, [&](auto done) { volume->measure("", std::move(done)); });
   if (!space || space->reserved_bytes == 0 || space->free_bytes >= kMarginBytesMax) return;

@@ -72,7 +72,6 @@ class Copy {
       if (!whole) break;
       ASSIGN_OR_RETURN(whole, copy_range(range));
     }
-    if (MUTANT(salvage_keeps_what_it_could_not_read)) whole = true;
     const bool begun = std::exchange(rows_written_, false);
     if (whole) {
       batch_.set_applied({descriptor.id, mark->second});
@@ -96,7 +95,6 @@ class Copy {
              const std::vector<engine::RowRange>& ranges) {
     SOMETIMES(engine_salvage_leaves_a_partition_half_copied);
     for (const auto& [first, last] : ranges) batch_.remove_range(first, last);
-    if (MUTANT(salvage_forgets_what_it_wrote)) return;
     std::string value;
     partition::make_install_value({0, position, 0, {}}, value);
     batch_.put(partition::make_install_row(descriptor.id), value);
@@ -194,8 +192,7 @@ Result<Salvage> salvage(Suspend suspend, Host& host, Fibers& fibers, const Optio
   Salvage salvage;
   RETURN_IF_ERROR(remove_engine(suspend, *host.disk, dir));
   auto old = options.open_engine(suspend, host, fibers, old_dir(dir));
-  if (!old && old.error().code != ErrorCode::kDamaged && !MUTANT(salvage_gives_up_at_any_error))
-    return fail(std::move(old.error()));
+  if (!old && old.error().code != ErrorCode::kDamaged) return fail(std::move(old.error()));
   auto opened = options.open_engine(suspend, host, fibers, dir);
   if (!opened) return fail(give_up(suspend, host, salvage, std::move(opened.error())));
   salvage.engine = std::move(*opened);
@@ -205,8 +202,7 @@ Result<Salvage> salvage(Suspend suspend, Host& host, Fibers& fibers, const Optio
   } else if (auto copied = copy_all(suspend, *host.clock, **old, salvage, options, partitions);
              !copied) {
     Error error = give_up(suspend, host, salvage, std::move(copied.error()));
-    if (error.code != ErrorCode::kNoSpace || !MUTANT(salvage_gives_up_for_want_of_room))
-      return fail(std::move(error));
+    return fail(std::move(error));
     ASSIGN_OR_RETURN(salvage.engine, options.open_engine(suspend, host, fibers, dir));
     salvage.kept = 0;
     salvage.lost = partitions.size();

@@ -35,7 +35,7 @@ MetaMirror::MetaMirror(Clock& clock, Service& service, PartitionMap& map, Direct
 }
 
 void MetaMirror::set_active(bool is_active) {
-  is_active_ = is_active && !MUTANT(stalled_node_keeps_its_old_map);
+  is_active_ = is_active;
   if (is_active_) alarm_.within({});
 }
 

@@ -141,12 +141,10 @@ void NodeImpl::flush_last() {
     drain_timer_.cancel();
     std::exchange(stopped_, {})();
   });
-  if (!MUTANT(stop_waits_for_room)) {
-    drain_timer_.start_after(kLastFlushPatience, [end]() mutable {
-      SOMETIMES(node_stops_without_its_last_flush);
-      end();
-    });
-  }
+  drain_timer_.start_after(kLastFlushPatience, [end]() mutable {
+    SOMETIMES(node_stops_without_its_last_flush);
+    end();
+  });
   shards_.flush(end);
 }
 

@@ -22,8 +22,7 @@ Result<> NodeImpl::boot(Suspend s) {
   RETURN_IF_ERROR(open_engine(s));
   RETURN_IF_ERROR(open_journals(s));
   // Without TLS only a single node can have users.
-  if ((options_.security.tls || is_only_member()) && !MUTANT(users_assumed_absent_at_start))
-    gate_.directory.doubt();
+  if (options_.security.tls || is_only_member()) gate_.directory.doubt();
   gate_.directory.send_changed();
   RETURN_IF_ERROR(tls_requirement_.open(s));
   peers_.arrivals().set_tls(gate_.native_tls());
@@ -88,10 +87,6 @@ Result<> NodeImpl::copy_journals(Suspend s, const Layout& before, const Layout& 
   RETURN_IF_ERROR(identity_->lay_out(s, host_, before, true));
   ASSIGN_OR_RETURN(RecoveredGroups groups,
                    read_journals(s, host_, options_.journal, before, had_journals()));
-  if (MUTANT(layout_stored_before_journals))
-    RETURN_IF_ERROR(identity_->lay_out(s, host_, after, true));
-  if (MUTANT(old_journals_removed_before_layout))
-    RETURN_IF_ERROR(remove_other_journals(s, host_, options_.journal, after));
   RETURN_IF_ERROR(shards_.open(s, after, false));
   return shards_.adopt(s, after, groups);
 }
@@ -111,8 +106,7 @@ Result<> NodeImpl::start_groups(Suspend s) {
                               *engine_);
   if (!hosted) {
     // The engine is all that is read there, on any loop.
-    if (hosted.error().code == ErrorCode::kDamaged && !is_alone() &&
-        !MUTANT(damage_on_another_loop_forgotten)) {
+    if (hosted.error().code == ErrorCode::kDamaged && !is_alone()) {
       RETURN_IF_ERROR(note_damaged_engine(s, *host_.disk));
       renews_engine_ = true;
     }

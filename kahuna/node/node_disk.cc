@@ -53,7 +53,7 @@ Result<> NodeImpl::open_engine(Suspend s) {
 }
 
 bool NodeImpl::is_alone() const {
-  return is_only_member() || (only_copy_ && !MUTANT(members_assumed_to_have_states));
+  return is_only_member() || only_copy_;
 }
 
 bool NodeImpl::is_only_member() const {

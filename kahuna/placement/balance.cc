@@ -1,6 +1,5 @@
 // Moves replicas from full members to empty ones, and away from members that share too many.
 #include "kahuna/placement/draft.h"
-#include "runtime/probe.h"
 
 namespace kahuna::placement {
 namespace {
@@ -42,7 +41,6 @@ class Balancer {
   uint64_t load(const Member* member) const { return draft_.load(member->id); }
 
   bool is_uneven(uint64_t more, uint64_t less) const {
-    if (MUTANT(balance_never_rests)) return more > less;
     return more * 100 > less * kOfOtherPercent ||
            (more * 100 > mean_ * kOfMeanPercent && less < mean_);
   }
@@ -82,7 +80,7 @@ class Balancer {
     for (const Partition* each : movable_[from.id]) {
       if (!may_move(*each, from, to)) continue;
       // The margin keeps an error in the estimate of bytes from undoing the move.
-      if (draft_.weight(*each) * 4 > gap * 3 && !MUTANT(balance_never_rests)) {
+      if (draft_.weight(*each) * 4 > gap * 3) {
         if (may_split(*each) && (!coarse_ || each->bytes > coarse_->bytes)) coarse_ = each;
       } else if (each->just_moved || !draft_.is_free(*each) || !draft_.may_copy(*each, to.id)) {
         waits_ = true;

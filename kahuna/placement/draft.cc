@@ -1,7 +1,5 @@
 #include "kahuna/placement/draft.h"
 
-#include "runtime/probe.h"
-
 namespace kahuna::placement {
 namespace {
 
@@ -109,8 +107,7 @@ int64_t Draft::overlap(NodeId node, const Nodes& nodes) const {
 
 bool Draft::may_copy(const Partition& partition, NodeId to) const {
   return !copies_much(partition, to) || std::ranges::none_of(copies_, [&](const Copy& copy) {
-    return copy.partition != partition.id &&
-           (copy.from == partition.leader || copy.to == to || MUTANT(one_copy_in_the_cluster));
+    return copy.partition != partition.id && (copy.from == partition.leader || copy.to == to);
   });
 }
 

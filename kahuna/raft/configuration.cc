@@ -6,7 +6,6 @@
 #include <string>
 
 #include "runtime/check.h"
-#include "runtime/probe.h"
 
 namespace kahuna::raft {
 namespace {
@@ -121,9 +120,6 @@ Members::Members(const Configuration& configuration) {
   members_.erase(std::unique(members_.begin(), members_.end()), members_.end());
   for (ReplicaId replica : configuration.voters) voters_ |= MemberSet{1} << slot_of(replica);
   for (ReplicaId replica : configuration.outgoing) outgoing_ |= MemberSet{1} << slot_of(replica);
-  if (MUTANT(learner_counts))
-    for (ReplicaId replica : configuration.learners) voters_ |= MemberSet{1} << slot_of(replica);
-  if (MUTANT(joint_asks_only_the_new)) outgoing_ = 0;
 }
 
 bool Members::is_quorum(MemberSet set) const {

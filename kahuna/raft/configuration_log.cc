@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "runtime/check.h"
-#include "runtime/probe.h"
 
 namespace kahuna::raft {
 
@@ -26,10 +25,6 @@ bool ConfigurationLog::truncate_after(Index kept) {
   const size_t before = entries_.size();
   while (entries_.back().index > kept) {
     CHECK_GT(entries_.size(), 1u);
-    if (MUTANT(configuration_outlives_its_entry)) {
-      entries_.back().index = kept;
-      return false;
-    }
     entries_.pop_back();
   }
   return entries_.size() != before;

@@ -14,7 +14,6 @@ WriteId Durability::handed(HardState hard_state, Index last) {
 
 void Durability::truncated(Index kept) {
   index_ = std::min(index_, kept);
-  if (MUTANT(overwritten_write_counts)) return;
   for (Write& write : in_flight_) {
     if (write.last > kept) SOMETIMES(raft_overwrites_write_in_flight);
     write.last = std::min(write.last, kept);

@@ -65,7 +65,6 @@ bool Replica::leader_is_fresh(Time now) const {
 
 // Whether a log that ends at `candidate` holds all that this one may have promised (paper §5.4.1).
 bool Replica::up_to_date(LogPosition candidate) const {
-  if (MUTANT(grant_stale_log)) return true;
   LogPosition last = promised();
   return candidate.term != last.term ? candidate.term > last.term : candidate.index >= last.index;
 }
@@ -80,21 +79,20 @@ void Replica::on_election_timeout(Time now) {
   leader_ = ReplicaId();
   leader_contact_valid_ = false;
   consider_tail_torn();
-  if ((retired_ && !is_single()) ||
-      (!configurations_.may_lead(self_) && !MUTANT(removed_campaigns))) {
+  if ((retired_ && !is_single()) || !configurations_.may_lead(self_)) {
     if (role_ != Role::kFollower) become_follower(now, hard_state_.term, ReplicaId());
     SOMETIMES(raft_does_not_campaign);
     if (!retired_) ask_others(now);
     rearm_election_timer(now);
     return;
   }
-  if (stateless_ && !MUTANT(stateless_campaigns)) {
+  if (stateless_) {
     SOMETIMES(raft_stateless_does_not_campaign);
     ask_others(now);
     rearm_election_timer(now);
     return;
   }
-  if (!tail_.empty() && !MUTANT(faulty_campaigns)) {
+  if (!tail_.empty()) {
     SOMETIMES(raft_faulty_does_not_campaign);
     ask_others(now);
     rearm_election_timer(now);
@@ -104,13 +102,13 @@ void Replica::on_election_timeout(Time now) {
   // committed for all it knows, the leader before may have taken itself out, and not know that it
   // is done.
   const bool free = is_single() && settled();
-  if (is_bound_against(self_, now) && !free && !MUTANT(promise_binds_no_vote)) {
+  if (is_bound_against(self_, now) && !free) {
     SOMETIMES(raft_promise_delays_a_campaign);
     if (role_ != Role::kFollower) become_follower(now, hard_state_.term, ReplicaId());
     timer_ = promised_until_;
     return;
   }
-  if (is_single() || MUTANT(prevote_ignored)) {
+  if (is_single()) {
     start_election(now);
   } else if (is_election_open && awaits_disk(now)) {
     SOMETIMES(raft_campaign_waits_for_the_disk);
@@ -124,8 +122,7 @@ void Replica::on_election_timeout(Time now) {
 // that have lost different things from each other.
 void Replica::ask_others(Time now) {
   if (stateless_ && !tail_.empty()) SOMETIMES(raft_stateless_and_faulty);
-  const bool silent = stateless_ && MUTANT(stateless_asks_for_nothing);
-  if (!tail_.empty() && !silent) ask_for_lost(now);
+  if (!tail_.empty()) ask_for_lost(now);
   ask_for_leader();
 }
 
@@ -160,7 +157,7 @@ void Replica::start_election(Time now) {
   acknowledged_ = Index();
   reply_owed_ = false;
   vote_owed_ = false;
-  if (!MUTANT(mark_outlives_its_candidacy)) marked_ = false;
+  marked_ = false;
   votes_ = 0;
   refusals_ = uncertainty_.votes = 0;
   votes_requested_ = false;
@@ -171,14 +168,14 @@ void Replica::start_election(Time now) {
 // Tells a vote, or counts the own one and asks for more, as soon as it cannot be forgotten.
 void Replica::send_vote_if_durable(Time now) {
   bool durable = durability_.hard_state() == hard_state_;
-  if (vote_owed_ && (durable || MUTANT(vote_not_persisted))) {
+  if (vote_owed_ && durable) {
     CHECK(bool(hard_state_.vote));
     vote_owed_ = false;
     send_grant(MessageKind::kVoteReply, hard_state_.vote, hard_state_.term,
                uncertainty_.owes_uncertain_vote);
   }
   if (role_ != Role::kCandidate || votes_requested_) return;
-  if (!durable && !MUTANT(candidate_counts_unsynced_vote)) return;
+  if (!durable) return;
   CHECK_EQ(hard_state_.vote.node, self_.node);
   votes_requested_ = true;
   votes_requested_at_ = now;
@@ -200,13 +197,13 @@ bool Replica::goes_first(Time now, const Message& rival) const {
   const bool open = !(refusals_ & (MemberSet{1} << slot_of(rival.from))) &&
                     now - asked_at_ < options_.disconnect_timeout;
   return open && rival.term == hard_state_.term.next() && rival.prev == promised() &&
-         self_ < rival.from && !MUTANT(rivals_split_votes);
+         self_ < rival.from;
 }
 
 void Replica::handle_pre_vote(Time now, const Message& message) {
   // A leader that asks for votes has ceased to lead.
-  bool fresh = (leader_is_fresh(now) && message.from != leader_) ||
-               (is_bound_against(message.from, now) && !MUTANT(promise_binds_no_vote));
+  bool fresh =
+      (leader_is_fresh(now) && message.from != leader_) || is_bound_against(message.from, now);
   bool granted =
       message.term > hard_state_.term && !fresh && up_to_date(message.prev) && !awaits_disk(now);
   if (granted && role_ == Role::kPreCandidate) {
@@ -229,13 +226,11 @@ void Replica::handle_pre_vote(Time now, const Message& message) {
 }
 
 void Replica::handle_vote(Time now, const Message& message) {
-  bool free = !hard_state_.vote || hard_state_.vote == message.from || MUTANT(vote_twice);
+  bool free = !hard_state_.vote || hard_state_.vote == message.from;
   bool leaderless = !leader_ || leader_ == message.from;
-  bool complete = up_to_date(message.prev) || (message.transfer && MUTANT(hands_over_to_the_stale));
+  bool complete = up_to_date(message.prev);
   bool bound = is_bound_against(message.from, now) && !message.transfer;
   if (bound) SOMETIMES(raft_promise_refuses_a_vote);
-  if (MUTANT(promise_binds_no_vote)) bound = false;
-  if (stateless_ && MUTANT(stateless_does_not_vote)) return;
   if (!complete || !free || !leaderless || bound || role_ == Role::kLeader) {
     send(MessageKind::kVoteReply, message.from).rejected = true;
     return;
@@ -255,7 +250,7 @@ void Replica::note_refusal(Time now, const Message& message) {
   if (pre_vote ? role_ != Role::kPreCandidate : role_ != Role::kCandidate) return;
   // Votes are asked for of those who would have given them: another was quicker. If it does not win
   // either, waiting for long is of no use.
-  if (!pre_vote && refusals_ == 0 && !MUTANT(split_vote_is_waited_out)) {
+  if (!pre_vote && refusals_ == 0) {
     const auto window = static_cast<uint64_t>(options_.disconnect_timeout.nanos());
     const Duration pause = Duration::nanos(static_cast<int64_t>(window + random_.below(window)));
     timer_ = std::min(timer_, now + voters_write_time_ + pause);

@@ -7,9 +7,7 @@
 namespace kahuna::raft {
 
 FlightLimit::FlightLimit(size_t most, Duration patience)
-    : most_(most),
-      patience_(patience),
-      bytes_(MUTANT(flight_without_limit) ? most : std::min(most, kFirst)) {}
+    : most_(most), patience_(patience), bytes_(std::min(most, kFirst)) {}
 
 void FlightLimit::asked(Time now, bool full) {
   asked_ = now;
@@ -37,7 +35,6 @@ void FlightLimit::answered(Time now) {
 }
 
 void FlightLimit::halve() {
-  if (MUTANT(flight_without_limit)) return;
   bytes_ = std::max(bytes_ / 2, std::min(most_, kLeast));
 }
 

@@ -37,26 +37,21 @@ void Replica::handle_append(Time now, Message& message) {
     if (end >= base.index && message.entries[known - 1].term != base.term) return;
     message.entries.erase(message.entries.begin(),
                           message.entries.begin() + static_cast<ptrdiff_t>(known));
-  } else if (!log_.holds(prev) &&
-             !(MUTANT(skip_prev_term_check) && prev.index <= log_.last().index)) {
+  } else if (!log_.holds(prev)) {
     refuse_append(message);
     return;
   }
   if (stateless_ && message.entries.empty() && end < log_.last().index) {
     SOMETIMES(raft_stateless_is_asked_below_its_tail);
-    if (MUTANT(question_matches_the_tail)) end = log_.last().index;
   }
   if (!stateless_ && !message.entries.empty() &&
-      log_.bytes_between(applied_, commit_) >= options_.log_bytes_max &&
-      !MUTANT(follower_takes_without_bound))
+      log_.bytes_between(applied_, commit_) >= options_.log_bytes_max)
     return;  // as if it were lost: the leader asks again
   if (!store_entries(now, message.entries)) return;
   matched_ = std::max(matched_, end);
   has_caught_up_ |= !stateless_ && matched_ >= message.commit;
-  set_commit(std::min(message.commit, MUTANT(commit_beyond_match) ? log_.last().index : matched_));
+  set_commit(std::min(message.commit, matched_));
   set_trim(message.trim);
-  if (MUTANT(configuration_from_commit) && configurations_.index() <= commit_)
-    adopt_configuration(now);
   if (durability_.index() >= end) reply_owed_ = true;  // otherwise persisted() owes it
 }
 
@@ -76,7 +71,7 @@ Confirmation Replica::confirmation() const {
 
 void Replica::handle_heartbeat(Time now, const Message& message) {
   if (!follow(now, message.from)) return;
-  set_commit(std::min(message.commit, MUTANT(commit_beyond_match) ? log_.last().index : matched_));
+  set_commit(std::min(message.commit, matched_));
   set_trim(message.trim);
   if (!first_heartbeat_) first_heartbeat_ = now;
   has_caught_up_ |= message.quiesce && message.commit == log_.last().index;
@@ -98,9 +93,8 @@ void Replica::handle_heartbeat(Time now, const Message& message) {
 // which no correct leader sends: nothing is changed then.
 bool Replica::store_entries(Time now, std::vector<Entry>& entries) {
   size_t known = 0;
-  while (
-      known < entries.size() && entries[known].index <= log_.last().index &&
-      (log_.holds({entries[known].index, entries[known].term}) || MUTANT(no_truncate_on_conflict)))
+  while (known < entries.size() && entries[known].index <= log_.last().index &&
+         log_.holds({entries[known].index, entries[known].term}))
     ++known;
   if (known == entries.size()) return true;
   Index first = entries[known].index;
@@ -127,7 +121,7 @@ bool Replica::store_entries(Time now, std::vector<Entry>& entries) {
     }
     log_.append(std::move(entries[i]));
   }
-  if (changed && !MUTANT(configuration_from_commit)) adopt_configuration(now);
+  if (changed) adopt_configuration(now);
   join_tail();
   return true;
 }
@@ -148,17 +142,15 @@ void Replica::refuse_append(const Message& message) {
 
 // What may be promised to the leader of this term: it matches, and it is durable.
 LogPosition Replica::acknowledged_position() const {
-  Index index = MUTANT(ack_before_sync) ? matched_ : std::min(matched_, durability_.index());
+  Index index = std::min(matched_, durability_.index());
   return log_.position(index);
 }
 
 bool Replica::append_reply_ready() const {
   if (!leader_ || role_ != Role::kFollower) return false;
-  if (MUTANT(ack_before_sync)) return reply_owed_ || matched_ > acknowledged_;
   // The term must be durable too: otherwise a crash could take this replica back to an earlier
   // leader, which would cut what was promised to this one.
-  return reply_owed_ &&
-         (durability_.hard_state().term == hard_state_.term || MUTANT(ack_ignores_unsynced_term));
+  return reply_owed_ && durability_.hard_state().term == hard_state_.term;
 }
 
 void Replica::send_append_reply() {

@@ -26,7 +26,6 @@ Time next_beat(Time now, Duration interval) {
 void Replica::become_leader(Time now) {
   CHECK(role_ == Role::kCandidate);
   CHECK(hard_state_.vote == self_);
-  if (MUTANT(faulty_campaigns)) tail_.clear();
   CHECK(tail_.empty());
   if (!has_certain_quorum()) {
     SOMETIMES(raft_elected_by_uncertain_votes);
@@ -96,7 +95,7 @@ void Replica::on_heartbeat_timeout(Time now) {
     if (now - progress_[slot].heard() <= options_.election_timeout_max + round_trip)
       heard |= MemberSet{1} << slot;
   }
-  if (!members_.is_quorum(heard) && !MUTANT(no_check_quorum)) {
+  if (!members_.is_quorum(heard)) {
     SOMETIMES(raft_steps_down_without_quorum);
     become_follower(now, hard_state_.term, ReplicaId());
     return;
@@ -140,12 +139,11 @@ void Replica::broadcast_heartbeat(Time now, bool answered, NodeId only) {
     if (slot == self_slot_ || (only && members_[slot].node != only)) continue;
     Progress& peer = progress_[slot];
     Message& message = send(MessageKind::kHeartbeat, members_[slot]);
-    message.commit = MUTANT(commit_beyond_match) ? commit_ : std::min(peer.match(), commit_);
+    message.commit = std::min(peer.match(), commit_);
     message.trim = trim_;
     message.round = round_;
     message.quiesce = quiescence_.since != 0;
-    message.unanswered = (!answered && !peer.probing() && peer.match() == log_.last().index) ||
-                         MUTANT(answers_not_asked_for);
+    message.unanswered = !answered && !peer.probing() && peer.match() == log_.last().index;
     if (!message.unanswered) peer.heartbeat_sent(round_, now);
   }
 }
@@ -163,7 +161,7 @@ void Replica::send_append(size_t slot, size_t room) {
   Index anchor = peer.next().prev();
   // What is being sent a state refuses every anchor but the last one: nothing goes along with the
   // question.
-  const bool asks = peer.probing() && streaming_[slot] && !MUTANT(appends_beside_a_state);
+  const bool asks = peer.probing() && streaming_[slot];
   Index end = asks ? anchor : log_.fit(anchor, std::min(options_.append_bytes_max, room));
   Message& message = send(MessageKind::kAppend, members_[slot]);
   message.prev = log_.position(anchor);
@@ -251,9 +249,7 @@ void Replica::handle_heartbeat_reply(Time now, const Message& message) {
   peer.heartbeat_answered(message.round, message.commit, now);
   if (message.promise > Duration()) {
     std::optional<Time> sent = round_times_.of(message.round);
-    if (MUTANT(lease_counted_from_receipt)) sent = now;
-    uint32_t drift = MUTANT(lease_ignores_drift) ? 0 : options_.clock_drift_ppm_max;
-    if (sent) peer.promised(*sent + counted(message.promise, drift));
+    if (sent) peer.promised(*sent + counted(message.promise, options_.clock_drift_ppm_max));
   }
   if (message.quiesce) count_agreement(message, slot);
   if (peer.room(log_) > 0) appends_due_ = true;
@@ -266,16 +262,10 @@ void Replica::advance_commit(Time now) {
   std::array<uint64_t, kMembersMax> matches;
   for (size_t slot = 0; slot < members_.size(); ++slot)
     matches[slot] = progress_[slot].match().value();
-  if (MUTANT(commit_minority)) matches[self_slot_ == 0 ? 1 : 0] = log_.last().index.value();
-  if (self_slot_ < members_.size())
-    matches[self_slot_] =
-        (MUTANT(leader_counts_itself_unsynced) ? log_.last().index : durability_.index()).value();
+  if (self_slot_ < members_.size()) matches[self_slot_] = durability_.index().value();
   Index index(members_.quorum_value(matches));
-  if (MUTANT(slow_replica_holds_up))
-    index = Index(*std::min_element(matches.begin(), matches.begin() + members_.size()));
   bool first = commit_ < noop_index_;
-  if (index > commit_ &&
-      (log_.term_at(index) == hard_state_.term || MUTANT(commit_old_term_by_count))) {
+  if (index > commit_ && log_.term_at(index) == hard_state_.term) {
     if (commit_ < timed_ && index >= timed_) commit_time_ = now - timed_since_;
     set_commit(index);
   }
@@ -293,7 +283,6 @@ void Replica::advance_trim() {
 
 void Replica::start_read_round() {
   Index index = std::max(commit_, noop_index_);
-  if (MUTANT(read_before_own_term)) index = commit_;
   if (is_single()) {
     ++round_;
   } else {
@@ -311,35 +300,30 @@ Time Replica::lease_until() const {
   for (size_t slot = 0; slot < members_.size(); ++slot)
     until[slot] = static_cast<uint64_t>(progress_[slot].promised_until().nanos());
   if (self_slot_ < members_.size()) until[self_slot_] = static_cast<uint64_t>(Time::max().nanos());
-  if (MUTANT(lease_asks_only_the_new))
-    for (size_t slot = 0; slot < members_.size(); ++slot)
-      if (!configuration().left().votes(members_[slot]))
-        until[slot] = static_cast<uint64_t>(Time::max().nanos());
   return Time::from_nanos(static_cast<int64_t>(members_.quorum_value(until)));
 }
 
 std::optional<Index> Replica::confirmed_read(Time now, const Confirmation& confirmation) {
   if (confirmation.group != group_ || !can_serve()) return std::nullopt;
-  if (confirmation.term != hard_state_.term && !MUTANT(confirmation_of_any_term)) return std::nullopt;
+  if (confirmation.term != hard_state_.term) return std::nullopt;
   std::array<uint64_t, kMembersMax> confirms{};
   for (const size_t slot : {self_slot_, slot_of(confirmation.follower)})
     if (slot < members_.size()) confirms[slot] = 1;
-  if (members_.quorum_value(confirms) == 0 && !MUTANT(one_confirmation_is_enough))
-    return std::nullopt;
+  if (members_.quorum_value(confirms) == 0) return std::nullopt;
   stir(now);
   return commit_;
 }
 
 void Replica::grant_reads() {
   if (reads_.empty()) return;
-  if (has_told() && !MUTANT(serves_after_handing_over)) return;
-  if (!can_serve() && !MUTANT(read_before_own_term)) return;
+  if (has_told()) return;
+  if (!can_serve()) return;
   std::array<uint64_t, kMembersMax> rounds;
   for (size_t slot = 0; slot < members_.size(); ++slot)
     rounds[slot] = progress_[slot].confirmed_round();
   if (self_slot_ < members_.size()) rounds[self_slot_] = round_;
   uint64_t confirmed = members_.quorum_value(rounds);
-  reads_.confirm(MUTANT(stale_leader_read) ? round_ : confirmed, granted_);
+  reads_.confirm(confirmed, granted_);
 }
 
 }  // namespace kahuna::raft

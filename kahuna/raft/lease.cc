@@ -4,7 +4,6 @@
 #include <algorithm>
 
 #include "kahuna/raft/replica.h"
-#include "runtime/probe.h"
 
 namespace kahuna::raft {
 
@@ -12,7 +11,7 @@ namespace kahuna::raft {
 void Replica::promise_at_start(Time now, const Recovered& recovered) {
   bool never_in_a_term = recovered.hard_state.term <= kFoundingBase.term &&
                          !recovered.hard_state.vote && promised() == kFoundingBase;
-  if (never_in_a_term || MUTANT(restarted_voter_forgets_promise)) return;
+  if (never_in_a_term) return;
   promised_until_ = now + std::max(options_.election_timeout_min, recovered.promise);
 }
 
@@ -31,10 +30,10 @@ bool Replica::is_bound_against(ReplicaId candidate, Time now) const {
 
 std::optional<Index> Replica::lease_read(Time now) {
   if (options_.reads != Reads::kLease || role_ != Role::kLeader) return std::nullopt;
-  if (has_told() && !MUTANT(lease_kept_after_handing_over)) return std::nullopt;
+  if (has_told()) return std::nullopt;
   if (commit_ < noop_index_ || now >= lease_until()) return std::nullopt;
   stir(now);
-  return MUTANT(lease_read_waits_for_nothing) ? log_.base().index : commit_;
+  return commit_;
 }
 
 }  // namespace kahuna::raft

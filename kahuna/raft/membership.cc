@@ -14,11 +14,11 @@ Result<LogPosition> Replica::change(Time now, std::vector<ReplicaId> voters,
   if (role_ != Role::kLeader) return fail(ErrorCode::kNotLeader, "this replica does not lead");
   // Until an entry of this term is committed a change of an earlier leader may still come to light,
   // and quorums of the two need not meet.
-  if (!can_serve() && !MUTANT(change_before_own_term))
+  if (!can_serve())
     return fail(ErrorCode::kUnavailable, "this replica has only just been elected; try again");
   if (transfer_.stage >= Transfer::Stage::kHold) return fail_handing_over();
   const Configuration& before = configuration();
-  if (before.joint() || (configurations_.index() > commit_ && !MUTANT(second_change_at_once)))
+  if (before.joint() || configurations_.index() > commit_)
     return fail(ErrorCode::kUnavailable, "another change of members is in progress; try again");
   Configuration next{std::move(voters), {}, std::move(learners)};
   std::sort(next.voters.begin(), next.voters.end());
@@ -31,7 +31,7 @@ Result<LogPosition> Replica::change(Time now, std::vector<ReplicaId> voters,
                     std::to_string(kLearnersMax) + " learners");
   if (next == before) return log_.position(std::max(configurations_.index(), log_.base().index));
   // The last who can lead must not be outvoted by those who cannot, nor leave them to themselves.
-  bool somebody_leads = MUTANT(members_step_into_the_stateless);
+  bool somebody_leads = false;
   for (ReplicaId voter : next.voters) {
     const bool has_state = voter == self_ || progress_[slot_of(voter)].has_state();
     if (!before.votes(voter) && !has_state)
@@ -52,7 +52,7 @@ LogPosition Replica::append_configuration(Time now, Configuration next) {
   entry.payload = encode(next);
   log_.append(std::move(entry));
   configurations_.append(log_.last().index, std::move(next));
-  if (!MUTANT(configuration_from_commit)) adopt_configuration(now);
+  adopt_configuration(now);
   appends_due_ = true;
   stir(now);
   return log_.last();
@@ -61,7 +61,6 @@ LogPosition Replica::append_configuration(Time now, Configuration next) {
 // Leader: the rest of a change, as soon as what it waits for is committed.
 void Replica::settle_configuration(Time now) {
   if (configurations_.index() > commit_) return;
-  if (MUTANT(configuration_from_commit)) adopt_configuration(now);
   if (configuration().joint()) {
     if (!can_serve() || has_told()) return;
     // A new voter may have given up its state for a snapshot since it was promoted. Until one of the new voters
@@ -70,9 +69,7 @@ void Replica::settle_configuration(Time now) {
       const Progress& peer = progress_[slot_of(voter)];
       return voter == self_ || (peer.has_state() && peer.match() >= configurations_.index());
     };
-    if (std::ranges::none_of(configuration().voters, can_lead) &&
-        !MUTANT(members_step_into_the_stateless))
-      return;
+    if (std::ranges::none_of(configuration().voters, can_lead)) return;
     SOMETIMES(raft_leaves_joint);
     append_configuration(now, configuration().left());
     if (members_.votes(self_slot_)) return;
@@ -80,7 +77,7 @@ void Replica::settle_configuration(Time now) {
     return;
   }
   if (members_.votes(self_slot_)) return;
-  bool has_heir = MUTANT(members_step_into_the_stateless);
+  bool has_heir = false;
   for (size_t slot = 0; slot < members_.size(); ++slot) {
     const Progress& peer = progress_[slot];
     has_heir = has_heir || (members_.votes(slot) && peer.has_state() &&

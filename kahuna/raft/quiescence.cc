@@ -22,9 +22,9 @@ bool Replica::is_at_rest() const {
     if (slot == self_slot_) continue;
     const Progress& peer = progress_[slot];
     if (streaming_[slot] || peer.probing() || !peer.has_state()) return false;
-    if (peer.match() != last && !MUTANT(quiet_without_the_behind)) return false;
+    if (peer.match() != last) return false;
   }
-  return trim_ == last || MUTANT(quiet_without_the_behind);
+  return trim_ == last;
 }
 
 // Something was asked of the leader.
@@ -66,7 +66,7 @@ bool Replica::fall_quiet(const Message& heartbeat) {
   const bool equal = heartbeat.commit == last && matched_ == last && commit_ == last;
   const bool settled =
       durability_.hard_state() == hard_state_ && durability_.index() == last && applied_ == last;
-  if (!(equal && settled) && !MUTANT(quiet_although_behind)) return false;
+  if (!(equal && settled)) return false;
   SOMETIMES(raft_follower_falls_quiet);
   quiescence_.quiet = true;
   timer_ = Time::max();

@@ -57,7 +57,7 @@ static Recovered without_state(HardState hard_state, std::vector<Entry> stored, 
   SOMETIMES(raft_state_is_lost);
   Recovered result;
   result.hard_state = hard_state;
-  result.stateless = !MUTANT(lost_state_counts_as_held);
+  result.stateless = true;
   if (!stored.empty()) {
     result.base = {stored.front().index, stored.front().term};
     stored.erase(stored.begin());

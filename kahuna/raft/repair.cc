@@ -40,7 +40,7 @@ LogPosition FaultyTail::first_run_end() const {
 
 bool FaultyTail::fill(const Entry& entry) {
   std::optional<Term> term = term_at(entry.index);
-  if (!term || (*term != entry.term && !MUTANT(repair_ignores_term))) return false;
+  if (!term || *term != entry.term) return false;
   TailEntry& found = entries_[entry.index.value() - first().index.value()];
   if (!found.lost) return false;
   found = {entry, false};
@@ -85,7 +85,7 @@ void FaultyTail::pop_front() {
 
 // What votes are judged by: the end of the log as it was before the damage.
 LogPosition Replica::promised() const {
-  return tail_.empty() || MUTANT(faulty_counts_as_never_had) ? log_.last() : tail_.last();
+  return tail_.empty() ? log_.last() : tail_.last();
 }
 
 std::optional<Term> Replica::promised_term_at(Index index) const {
@@ -138,9 +138,8 @@ void Replica::send_fetch(ReplicaId to) {
 
 // Whether this log, as it was before any damage here, never had that entry, for all that is known.
 bool Replica::never_had(LogPosition position) const {
-  if (position.index <= log_.base().index) return MUTANT(compacted_counts_as_never_had);
+  if (position.index <= log_.base().index) return false;
   if (hard_state_.is_uncertain) return false;
-  if (MUTANT(lost_counts_as_never_had)) return log_.term_at(position.index) != position.term;
   return promised_term_at(position.index) != position.term;
 }
 
@@ -214,7 +213,7 @@ bool Replica::take_offer(Time now, const Message& message) {
     if (entry.index > before) log_.append(entry);
   follow_configurations(before);
   // There may be more: asks again at once.
-  if (role_ == Role::kPreCandidate && !MUTANT(offers_once_a_timeout)) timer_ = now;
+  if (role_ == Role::kPreCandidate) timer_ = now;
   return true;
 }
 
@@ -222,8 +221,7 @@ bool Replica::take_offer(Time now, const Message& message) {
 // behind the rest.
 bool Replica::drop_overruled(Time now, const Message& offer) {
   // What is offered is the beginning of what the leader of this term had.
-  const Term of = MUTANT(offer_judged_by_what_it_brings) ? Term() : offer.match.term;
-  if (std::max(of, offer.entries.back().term) <= log_.last().term) return false;
+  if (std::max(offer.match.term, offer.entries.back().term) <= log_.last().term) return false;
   if (offer.prev.index < log_.base().index || offer.prev.index > log_.last().index) return false;
   const bool joins = log_.holds(offer.prev);
   Index kept = joins ? offer.prev.index : offer.prev.index.prev();
@@ -263,14 +261,12 @@ void Replica::handle_fetch_reply(Time now, Message& message) {
   LogPosition about{answers_.about.index.prev(), answers_.about.term};
   if (!message.rejected || message.prev != about) return;
   answers_.never_had |= who;
-  if (message.term > tail_term_ || MUTANT(never_had_in_the_same_term))
-    answers_.never_had_later |= who;
+  if (message.term > tail_term_) answers_.never_had_later |= who;
   consider_discarding();
 }
 
 void Replica::consider_discarding() {
-  const bool one = MUTANT(lost_entries_discarded_by_one) && answers_.never_had_later != 0;
-  if (!members_.blocks(answers_.never_had_later) && !one) return;
+  if (!members_.blocks(answers_.never_had_later)) return;
   SOMETIMES(raft_discards_what_no_quorum_had);
   tail_.clear();
 }

@@ -228,10 +228,6 @@ void Replica::answer_stale_sender(const Message& message) {
   answer.rejected = true;
   answer.round = message.round;
   answer.prev.index = message.prev.index;
-  if (MUTANT(heartbeat_from_stale_term) && message.kind == MessageKind::kHeartbeat) {
-    answer.rejected = false;
-    answer.term = message.term;
-  }
 }
 
 void Replica::become_follower(Time now, Term term, ReplicaId leader) {
@@ -245,7 +241,6 @@ void Replica::become_follower(Time now, Term term, ReplicaId leader) {
     matched_ = commit_;  // every later leader has what is committed
     acknowledged_ = Index();
     reply_owed_ = false;
-    if (MUTANT(stepdown_ignored) && led) return;
   }
   if (led) stop_leading();
   role_ = Role::kFollower;
@@ -260,8 +255,7 @@ void Replica::become_follower(Time now, Term term, ReplicaId leader) {
 Result<LogPosition> Replica::propose(Time now, EntryKind kind, Payload payload, SemanticLevel level,
                                      bool is_urgent) {
   if (role_ != Role::kLeader) return fail(ErrorCode::kNotLeader, "this replica does not lead");
-  if (transfer_.stage >= Transfer::Stage::kHold && !MUTANT(serves_after_handing_over))
-    return fail_handing_over();
+  if (transfer_.stage >= Transfer::Stage::kHold) return fail_handing_over();
   LogPosition last = log_.last();
   if (log_.bytes_between(applied_, last.index) >= options_.uncommitted_bytes_max && !is_urgent)
     return fail(ErrorCode::kOverloaded,
@@ -272,8 +266,7 @@ Result<LogPosition> Replica::propose(Time now, EntryKind kind, Payload payload, 
   if (applied_ >= timed_) {
     timed_ = last.index.next();
     timed_since_ = now;
-  } else if (now - timed_since_ > options_.election_timeout_max && !is_urgent &&
-             !MUTANT(proposals_wait_without_end)) {
+  } else if (now - timed_since_ > options_.election_timeout_max && !is_urgent) {
     SOMETIMES(raft_refuses_while_proposals_wait);
     return fail(ErrorCode::kOverloaded,
                 "this partition's earlier writes take too long to be committed and applied");
@@ -292,7 +285,7 @@ Result<LogPosition> Replica::propose(Time now, EntryKind kind, Payload payload, 
 
 Result<> Replica::read(Time now, ReadToken token, NodeId only) {
   if (role_ != Role::kLeader) return fail(ErrorCode::kNotLeader, "this replica does not lead");
-  if (has_told() && !MUTANT(serves_after_handing_over)) return fail_handing_over();
+  if (has_told()) return fail_handing_over();
   reads_.ask(token);
   read_at_ = now;
   read_follower_ = only;
@@ -362,8 +355,7 @@ Offer Replica::snapshot_offered(Time now, ReplicaId from, Term term, LogPosition
 
 void Replica::heard_committed(LogPosition position) {
   if (role_ != Role::kLeader || position.index <= commit_) return;
-  const bool known =
-      MUTANT(committed_by_index_alone) ? position.index <= log_.last().index : log_.holds(position);
+  const bool known = log_.holds(position);
   if (!known) return;  // deposed without knowing, or still to commit what it was deposed with
   SOMETIMES(raft_commits_what_a_state_shows);
   set_commit(position.index);
@@ -383,7 +375,7 @@ void Replica::discard_state(Time now) {
 void Replica::restore(LogPosition position, Configuration configuration) {
   CHECK(role_ != Role::kLeader);
   CHECK_GE(position.index, applied_);
-  bool held = log_.holds(position) && !MUTANT(restore_drops_the_log);
+  bool held = log_.holds(position);
   configurations_.restored(position.index, std::move(configuration), held);
   // Behind a position that holds no less than what was lost the tail goes on.
   bool in_tail = tail_.term_at(position.index) == position.term;
@@ -463,8 +455,8 @@ Message& Replica::send(MessageKind kind, ReplicaId to) {
 // An engine that ran ahead of its journal would, after a crash, make a leader whose log starts
 // above what others still need.
 Index Replica::applicable() const {
-  if (stateless_ && !MUTANT(stateless_applies)) return handed_;
-  return MUTANT(apply_before_durable) ? commit_ : std::min(commit_, durability_.index());
+  if (stateless_) return handed_;
+  return std::min(commit_, durability_.index());
 }
 
 [[gnu::flatten]] bool Replica::has_ready() const {
@@ -492,10 +484,7 @@ void Replica::take_ready(Ready& ready) {
     persist.hard_state_changed = hard_state_changed;
     entries.clear();
     log_.copy(unwritten_.prev(), log_.last().index, entries);
-    persist.restored = !entries.empty() && restored_ >= entries.front().index &&
-                               !MUTANT(repaired_entries_cut_the_log)
-                           ? restored_
-                           : Index();
+    persist.restored = !entries.empty() && restored_ >= entries.front().index ? restored_ : Index();
     persist.entries = std::move(entries);
     persist.commit = commit_;
     unwritten_ = log_.last().index.next();
@@ -541,8 +530,7 @@ Status Replica::status() const {
 }
 
 bool Replica::can_serve() const {
-  return role_ == Role::kLeader && commit_ >= noop_index_ &&
-         (!has_told() || MUTANT(serves_after_handing_over));
+  return role_ == Role::kLeader && commit_ >= noop_index_ && !has_told();
 }
 const Entry* Replica::entry(Index index) const {
   return log_.at(index);

@@ -56,10 +56,8 @@ void Replica::advance_transfer(Time now) {
     transfer_.stage = Transfer::Stage::kHold;
     transfer_.until = std::min(transfer_.until, now + options_.election_timeout_min);
   }
-  if (MUTANT(hands_over_to_the_stale)) {
-    tell_to_take_over(now);
-  } else if (transfer_.stage == Transfer::Stage::kHold && match == log_.last().index &&
-             commit_ == log_.last().index) {
+  if (transfer_.stage == Transfer::Stage::kHold && match == log_.last().index &&
+      commit_ == log_.last().index) {
     tell_to_take_over(now);
   }
 }
@@ -69,7 +67,6 @@ void Replica::tell_to_take_over(Time now) {
   transfer_.stage = Transfer::Stage::kTold;
   transfer_.until = now + options_.election_timeout_max;
   send(MessageKind::kTimeoutNow, transfer_.target).prev = log_.last();
-  if (MUTANT(serves_after_handing_over)) return;
   reads_.refuse_all(refused_);
   for (const ReadGrant& grant : granted_) refused_.push_back(grant.token);
   granted_.clear();
@@ -82,7 +79,7 @@ std::unexpected<Error> Replica::fail_handing_over() const {
 // Whether leadership ended here.
 bool Replica::end_late_transfer(Time now) {
   if (transfer_.stage == Transfer::Stage::kNone || now < transfer_.until) return false;
-  if (!has_told() || MUTANT(transfer_resumes)) {
+  if (!has_told()) {
     SOMETIMES(raft_transfer_waits_in_vain);
     transfer_ = {};
     return false;
@@ -102,7 +99,7 @@ void Replica::handle_timeout_now(Time now, const Message& message) {
   if (!follow(now, message.from)) return;
   bool able = !retired_ && configurations_.may_lead(self_) && !stateless_ && tail_.empty() &&
               log_.holds(message.prev);
-  if (!able && !MUTANT(hands_over_to_the_stale)) {
+  if (!able) {
     SOMETIMES(raft_cannot_take_over);
     Message& reply = send(MessageKind::kTimeoutNowReply, message.from);
     reply.rejected = true;

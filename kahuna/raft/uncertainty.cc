@@ -9,7 +9,7 @@ namespace kahuna::raft {
 
 bool Replica::is_uncertain_about(const Message& candidacy) const {
   return hard_state_.is_uncertain && candidacy.prev.term <= tail_term_ &&
-         candidacy.match.term < tail_term_ && !MUTANT(uncertain_vote_counts);
+         candidacy.match.term < tail_term_;
 }
 
 void Replica::send_grant(MessageKind kind, ReplicaId to, Term term, bool is_uncertain) {
@@ -19,13 +19,12 @@ void Replica::send_grant(MessageKind kind, ReplicaId to, Term term, bool is_unce
 }
 
 bool Replica::has_certain_quorum() const {
-  const bool is_uncertain = hard_state_.is_uncertain && !MUTANT(uncertain_vote_counts);
+  const bool is_uncertain = hard_state_.is_uncertain;
   return members_.is_quorum(votes_ & ~uncertainty_.votes & ~(is_uncertain ? self_bit() : 0));
 }
 
 bool Replica::has_won() const {
-  return has_certain_quorum() ||
-         ((members_.voters() & ~votes_) == 0 && !MUTANT(uncertain_vote_never_counts));
+  return has_certain_quorum() || (members_.voters() & ~votes_) == 0;
 }
 
 void Replica::ask_for_leader_end() {
@@ -43,9 +42,8 @@ void Replica::note_leader_end(const Message& reply) {
 
 void Replica::consider_certainty() {
   const Index durable = durability_.index();
-  const bool has_caught_up =
-      uncertainty_.leader_end.term == hard_state_.term &&
-      (std::min(matched_, durable) >= uncertainty_.leader_end.index || MUTANT(certain_too_early));
+  const bool has_caught_up = uncertainty_.leader_end.term == hard_state_.term &&
+                             std::min(matched_, durable) >= uncertainty_.leader_end.index;
   if (!has_caught_up && log_.position(durable).term <= tail_term_) return;
   SOMETIMES(raft_becomes_certain);
   hard_state_.is_uncertain = false;

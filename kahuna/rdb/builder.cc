@@ -2,7 +2,6 @@
 
 #include "kahuna/collections/paged_string.h"
 #include "kahuna/partition/format/hidden_keys.h"
-#include "runtime/probe.h"
 
 namespace kahuna::rdb {
 
@@ -34,8 +33,7 @@ void Builder::on_stream(collections::WholeStream stream) {
 }
 
 void Builder::on_unsupported(std::string reason) {
-  if (status_ && !MUTANT(rdb_keeps_a_part_of_a_value))
-    status_ = fail(ErrorCode::kInvalid, std::move(reason));
+  if (status_) status_ = fail(ErrorCode::kInvalid, std::move(reason));
 }
 
 Result<std::optional<std::string>> Builder::finish() {

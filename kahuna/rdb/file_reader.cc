@@ -4,8 +4,6 @@
 #include <cctype>
 #include <charconv>
 
-#include "runtime/probe.h"
-
 namespace kahuna::rdb {
 namespace {
 
@@ -136,8 +134,7 @@ void FileReader::read_end() {
   const uint64_t computed = in_.checksum();
   const uint64_t stated = version_ >= kFirstChecksumVersion ? in_.little(kChecksumBytes) : 0;
   has_checksum_ = stated != 0;
-  in_.require(!has_checksum_ || stated == computed || MUTANT(rdb_checksum_is_ignored),
-              "its checksum is wrong");
+  in_.require(!has_checksum_ || stated == computed, "its checksum is wrong");
   size_ = in_.offset();
   // `redis-cli --rdb -` passes on the hexadecimal mark that ends a transfer to a replica. Stores of
   // blocks pad a file with zeros.

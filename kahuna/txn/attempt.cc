@@ -135,7 +135,7 @@ void Attempt::remove(std::string_view key) {
 }
 
 void Attempt::keep_writes() {
-  if (!MUTANT(shared_commit_merges_writes)) state_->writes.keep();
+  state_->writes.keep();
 }
 
 bool Attempt::writes(std::string_view key) const {
@@ -182,7 +182,6 @@ void Attempt::expect(std::string_view name, Revision revision) {
 // As partition/format/fence.h describes it.
 void Attempt::require(std::string_view lock, Revision token, std::optional<Revision> newest) {
   const std::string name = std::string(partition::kLockPrefix).append(lock);
-  if (MUTANT(fence_compares_the_newest_token)) return expect(name, newest.value_or(token));
   state_->reads.add_fence(partition::position_of(name), static_cast<uint64_t>(token.value()) + 1,
                           token.value() >= 0 && newest ? *newest : Revision(INT64_MAX));
   state_->reads.note_key(std::string_view(name).substr(partition::kReservedPrefix.size()));

@@ -101,7 +101,7 @@ Result<> Attempt::State::on_queued(const std::string& key, const Reply& reply, b
 // --- claims ---
 
 void Attempt::State::claim(Callback<void(Result<ContendedKeys>)> done) {
-  if (claims.all().empty() || MUTANT(retry_claims_nothing)) return done(ContendedKeys());
+  if (claims.all().empty()) return done(ContendedKeys());
   auto on_reply = [self = shared_from_this(), done = std::move(done)](Result<Reply> reply) mutable {
     self->claims.on_reply(reply && reply->done);
     if (!reply) return done(fail(std::move(reply.error())));

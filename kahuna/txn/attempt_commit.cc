@@ -23,8 +23,7 @@ Result<> Attempt::State::check_writes() const {
 bool Attempt::State::needs_confirmation() const {
   const auto& all = reads.all();
   return reads.is_uncertain() && options.isolation == Isolation::kSerializable &&
-         (all.size() > 1 || (!all.empty() && !all.begin()->first.second.empty())) &&
-         !MUTANT(readers_not_confirmed);
+         (all.size() > 1 || (!all.empty() && !all.begin()->first.second.empty()));
 }
 
 void Attempt::State::commit(CommitAs how, Done done) {
@@ -44,8 +43,7 @@ void Attempt::State::commit(CommitAs how, Done done) {
       size.is_large() && (is_single_partition() || needs_confirmation() || earlier_.is_reserved);
   const bool only_reads = writes.empty() && !how.records_outcome && !reads.has_conditions() &&
                           !how.takes_place && !confirms_in_pieces;
-  const bool has_one_time =
-      !snapshot.has_several_times() || reads.all().empty() || MUTANT(reads_of_several_times);
+  const bool has_one_time = !snapshot.has_several_times() || reads.all().empty();
   if (only_reads && (is_single_partition() || has_one_time))
     return end_reading(how.anchor, std::move(done));
   send_commit(std::move(how), size, std::move(done));

@@ -38,7 +38,6 @@ void Attempt::State::ask(Request request, Callback<void(Result<Reply>)> done) {
   request.at = takes_time ? kFresh : snapshot.at();
   request.timeout = options.timeout;
   snapshot.on_read();
-  if (MUTANT(every_read_claims_the_time)) (void)AttemptSnapshot::Request(snapshot);
   // The pair's order lets the state outlive the request.
   std::pair pending(shared_from_this(),
                     takes_time ? AttemptSnapshot::Request(snapshot) : AttemptSnapshot::Request());

@@ -1,7 +1,6 @@
 #include "kahuna/txn/attempt_reads.h"
 
 #include "runtime/check.h"
-#include "runtime/probe.h"
 
 namespace kahuna::txn {
 
@@ -18,7 +17,6 @@ void AttemptReads::note_key(std::string_view key) {
 bool AttemptReads::add(Range range, Read read, bool is_uncertain, bool compares_all) {
   is_uncertain_ |= is_uncertain;
   const auto [before, is_new] = reads_.try_emplace(std::move(range), read);  // AR1
-  if (MUTANT(lock_moves_the_first_read)) before->second = read;
   const Read& first = before->second;
   if (is_new || (first.is_adopted && first.at == read.at)) return true;
   return first.version == read.version &&

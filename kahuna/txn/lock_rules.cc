@@ -1,14 +1,12 @@
 #include "kahuna/txn/lock_rules.h"
 
-#include "runtime/probe.h"
-
 namespace kahuna::txn {
 namespace {
 
 using enum LockVerdict;
 
 bool is_older(const LockTerms& request, const LockTerms& held) {
-  return MUTANT(younger_take_from_older) ? request.age > held.age : request.age < held.age;
+  return request.age < held.age;
 }
 
 LockVerdict explicit_meets(const LockTerms& request, const LockTerms& held) {
@@ -22,9 +20,7 @@ LockVerdict explicit_meets(const LockTerms& request, const LockTerms& held) {
 LockVerdict automatic_meets(const LockTerms& request, bool exclusive, const LockTerms& held,
                             bool is_old) {
   const bool is_read = request.kind == LockKind::kRead;
-  if (is_automatic(held.kind))
-    return is_read && request.depth > held.depth && !MUTANT(reads_wait_in_a_cycle) ? kRestart
-                                                                                   : kWait;
+  if (is_automatic(held.kind)) return is_read && request.depth > held.depth ? kRestart : kWait;
   const bool wounds = request.has_locks && is_older(request, held);
   // Another prepare of that transaction may wait for this one. Its intent then decides by age.
   if (held.kind == LockKind::kWrite)
@@ -91,7 +87,7 @@ bool waits_for_wide_lock(const LockTerms& request, LockKind kind, Timestamp age)
   // A prepare writes no version of its own.
   if (kind == LockKind::kBarrier) return !request.is_prepare;
   // The large transaction may be waiting for the locks of a session.
-  return request.session.session == 0 && age < request.age && !MUTANT(writes_pass_reservations);
+  return request.session.session == 0 && age < request.age;
 }
 
 LockVerdict meet_waiter(const LockTerms& request) {

@@ -14,8 +14,7 @@ bool is_explicit(LockKind kind) {
 }
 
 std::pair<uint64_t, uint64_t> place_of(const LockTerms& terms, uint64_t number) {
-  if (MUTANT(locks_go_to_the_youngest)) return {~terms.age.value(), number};
-  return {MUTANT(locks_in_order_of_arrival) ? 0 : terms.age.value(), number};
+  return {terms.age.value(), number};
 }
 
 bool is_eager(const LockTerms& terms) {
@@ -342,9 +341,7 @@ void LockTable::expire(Time now) {
   if (now < next_expiry_) return;
   next_expiry_ = Time::max();
   expire_wide(now);
-  const auto is_over = [&](const Held& held) {
-    return held.until <= now && !MUTANT(locks_never_end);
-  };
+  const auto is_over = [&](const Held& held) { return held.until <= now; };
   std::vector<Name> names;
   const auto visit = [&](auto name, const Queue& queue) {
     if (!queue.waiting.empty() || std::ranges::any_of(queue.held, is_over))

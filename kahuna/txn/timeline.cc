@@ -15,7 +15,6 @@ void Timeline::read(Time now, WallTime wall) {
 
 // T3. A timeline that is ahead has lost a tenth of its time since begin(), and may use that again.
 uint64_t Timeline::window_millis() const {
-  if (MUTANT(leads_of_the_clock_add_up)) return kWindowMillis;
   constexpr auto kLongest = static_cast<int64_t>(kWindowMillis);
   const int64_t lead = static_cast<int64_t>(millis_of(wanted_)) - (wall_.nanos() / kNanosPerMilli);
   const int64_t regained = (read_at_ - began_).millis() / 10;
@@ -32,7 +31,7 @@ std::optional<Timestamp> Timeline::issue(Time now, WallTime wall, Timestamp abov
                                    static_cast<uint64_t>(reading_ / kNanosPerMilli)}))
     began_ = now;
   wanted_ = next;
-  waits_ = next >= end_ && !MUTANT(window_not_recorded);
+  waits_ = next >= end_;
   if (waits_) return std::nullopt;
   issued_ = next;
   return next;

@@ -4,7 +4,6 @@
 #include <cstring>
 
 #include "kahuna/partition/format/hidden_keys.h"
-#include "runtime/probe.h"
 
 namespace kahuna::undo {
 namespace {
@@ -45,7 +44,7 @@ bool has_same_value(const StoredKey& one, const StoredKey& other) {
 }
 
 std::string with_tree(std::string value, uint64_t tree) {
-  if (partition::tree_of(value) && !MUTANT(undo_names_the_dropped_tree))
+  if (partition::tree_of(value))
     std::memcpy(&value[partition::kTreeBegin.size()], &tree, sizeof tree);
   return value;
 }

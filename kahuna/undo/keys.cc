@@ -9,7 +9,6 @@
 #include "kahuna/undo/collection.h"
 #include "kahuna/undo/undo.h"
 #include "runtime/hash.h"
-#include "runtime/probe.h"
 
 namespace kahuna::undo {
 namespace {
@@ -108,8 +107,7 @@ class KeysUndo {
   Result<> compare(const StoredKey& past, const StoredKey& present) {
     if (past.record.is_alive) {
       if (is_held(past.record) && !is_same(past, present)) return compare(released(past), present);
-      if (!is_same(past, present) || MUTANT(undo_writes_equal_keys))
-        return restore(past, present.record);
+      if (!is_same(past, present)) return restore(past, present.record);
       ++job_.counts.equal;
     } else if (present.record.is_alive) {
       const std::string key = partition::key_of(present.record.position);
@@ -132,12 +130,9 @@ class KeysUndo {
     importer::StoredKey restored{.name = key,
                                  .value = with_tree(record.value, is_tree ? job_.client.draw() : 0),
                                  .from_redis = record.type == partition::kFlushableType};
-    if (!MUTANT(undo_drops_the_deadline)) restored.deadline = record.deadline;
-    const bool overwrites = job_.overwrites ||
-                            (is_tree && MUTANT(undo_overwrites_a_later_collection)) ||
-                            (!is_tree && MUTANT(undo_overwrites_a_later_write));
-    restored.if_absent = !overwrites && !present.is_alive;
-    if (!overwrites && present.is_alive) restored.if_revision = present.revision;
+    restored.deadline = record.deadline;
+    restored.if_absent = !job_.overwrites && !present.is_alive;
+    if (!job_.overwrites && present.is_alive) restored.if_revision = present.revision;
     return record.lease != 0 && !is_tree ? put_leased(restored, record.lease)
                                          : write(std::move(restored), past);
   }

@@ -10,7 +10,6 @@
 #include "kahuna/undo/snapshot_source.h"
 #include "kahuna/undo/undo.h"
 #include "runtime/hash.h"
-#include "runtime/probe.h"
 #include "runtime/reason.h"
 
 namespace kahuna::undo {
@@ -26,7 +25,6 @@ Step if_unchanged(Step step, int64_t modified) {
   Step guarded{
       .what = Step::What::kTxn,
       .compares = {{.keys = step.keys, .field = keyspace::Field::kModified, .number = modified}}};
-  if (MUTANT(undo_overwrites_a_later_revision)) guarded.compares.clear();
   guarded.then.push_back(std::move(step));
   return guarded;
 }

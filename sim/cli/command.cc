@@ -166,7 +166,6 @@ int run_command(int argc, char** argv) {
   }
   if (!options->check_file.empty()) return check_file(options->check_file);
   if (auto known = check_probe_words(options->run); !known) return usage_error(known.error().text);
-  if (options->mutants) return run_mutants(*options);
   if (options->seeds && !options->run.drive.empty()) return search_application(*options).status;
   if (options->twin) return run_twins(*options);
   if (options->seeds) return run_campaign(*options);

@@ -4,7 +4,7 @@
 namespace kahuna::sim {
 
 inline constexpr int kExitPass = 0;
-inline constexpr int kExitFail = 1;     // a violation; a twin mismatch; a surviving mutant
+inline constexpr int kExitFail = 1;     // a violation; a twin mismatch
 inline constexpr int kExitUsage = 2;    // ... or an UNKNOWN verdict: see kExitUnknown
 inline constexpr int kExitUnknown = 3;  // nothing was violated, and nothing was shown either
 

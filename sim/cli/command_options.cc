@@ -130,20 +130,16 @@ class Parser {
       return {};
     }
     if (name_ == "twin") return flag(options_.twin);
-    if (name_ == "mutants") return flag(options_.mutants);
     if (name_ == "coverage") return flag(options_.coverage);
     if (name_ == "machine") return flag(options_.machine);
     if (name_ == "twin-child") return flag(options_.twin_child);
     if (name_ == "show-spec") return flag(options_.show_spec);
-    if (name_ == "max-seeds") return number(options_.max_seeds);
     if (name_ == "wall-limit") return number(options_.wall_limit_s);
     if (name_ == "spec") return pins();
     if (name_ == "faults") return text(options_.run.faults, true);
     if (name_ == "workload") return text(options_.run.workload, true);
     if (name_ == "scenarios") return flag(options_.scenarios);
     if (name_ == "scenario") return text(options_.run.scenario, true);
-    if (name_ == "mutant") return text(options_.run.mutant, true);
-    if (name_ == "catalogue") return path(options_.catalogue);
     if (name_ == "until") return number(options_.run.until);
     if (name_ == "window") {
       NumberRange window;
@@ -179,7 +175,6 @@ class Parser {
       return usage(
           "--history, --trace, --report, --write-plan and --minimize are for one run; use --seed");
     if (o.twin && !o.seeds) o.seeds = NumberRange{o.run.seed, o.run.seed};
-    if (o.twin && o.mutants) return usage("--twin and --mutants exclude each other");
     if (!o.trace_file.empty() && o.run.record_to == 0) {
       o.run.record_from = 1;
       o.run.record_to = UINT64_MAX;
@@ -197,7 +192,7 @@ class Parser {
     o.run.seed = plan->run.seed;
     o.plan_hash = plan->hash;
     for (std::string RunOptions::*text :
-         {&RunOptions::faults, &RunOptions::workload, &RunOptions::mutant, &RunOptions::scenario})
+         {&RunOptions::faults, &RunOptions::workload, &RunOptions::scenario})
       if ((o.run.*text).empty()) o.run.*text = plan->run.*text;
     o.run.pins.insert(o.run.pins.begin(), plan->run.pins.begin(), plan->run.pins.end());
     std::vector<std::string> words = arguments_of(plan->run);
@@ -232,7 +227,6 @@ const char* help_text() {
   kahuna sim --twin --seeds A..B      run each twice in fresh processes and compare every event
   kahuna sim --drive SOCKET           run an application instead of the workloads (docs/driver-protocol.md)
   kahuna sim --check FILE             check a history file (docs/history-format.md)
-  kahuna sim --mutants                score the simulator against planted bugs (mutants builds)
 
 The seed draws each choice that is not pinned:
   --nodes N --groups N                server nodes, 1..25; user partitions (a scenario has its own)
@@ -259,7 +253,6 @@ Looking closer:
   --coverage                          with --seeds: probes reached, in % of seeds
   --wall-limit SECONDS                a run that takes longer has failed (600)
   --minimize-limit 5m                 wall time that --minimize may take
-  --mutant NAME, --max-seeds N, --catalogue FILE    mutants builds only
 
 Exit status: 0 pass, 1 violation, 2 usage, 3 unknown (nothing violated, and nothing shown).
 )";

@@ -1,5 +1,5 @@
 // Runs copies of this program, several at a time, and collects what they print. For campaigns,
-// twins and mutants: every seed gets a process of its own, so that a CHECK's abort counts as that
+// twins: every seed gets a process of its own, so that a CHECK's abort counts as that
 // seed's failure and no static state leaks from one run into another.
 //
 // Belongs to the command, never to a simulated world: it uses real processes, pipes and time.

@@ -60,8 +60,6 @@ class PlanParser {
     if (word == "seed") {
       ASSIGN_OR_RETURN(plan_.run.seed, parse_number(value));
       seeded_ = true;
-    } else if (word == "mutant") {
-      plan_.run.mutant = value;
     } else if (word == "scenario") {
       plan_.run.scenario = value;
     } else if (word == "faults") {
@@ -82,7 +80,7 @@ class PlanParser {
     } else {
       return fail(
           ErrorCode::kInvalid,
-          fmt::format("'{}' is none of seed, mutant, scenario, faults, workload, spec, fault, "
+          fmt::format("'{}' is none of seed, scenario, faults, workload, spec, fault, "
                       "operation, hash",
                       word));
     }
@@ -136,7 +134,6 @@ Result<PlanFile> parse_plan(std::string_view text) {
 // All but the faults and the operations.
 static std::string option_lines(const RunOptions& run) {
   std::string text = fmt::format("# Replay: kahuna sim --plan FILE\n\nseed {}\n", run.seed);
-  if (!run.mutant.empty()) text += "mutant " + run.mutant + "\n";
   if (!run.scenario.empty()) text += "scenario " + run.scenario + "\n";
   if (!run.faults.empty()) text += "faults " + run.faults + "\n";
   if (!run.workload.empty()) text += "workload " + run.workload + "\n";
@@ -192,7 +189,6 @@ std::vector<std::string> arguments_of(const RunOptions& run) {
     words.push_back(value);
   };
   put("--drive", run.drive);
-  put("--mutant", run.mutant);
   put("--scenario", run.scenario);
   put("--faults", run.faults);
   put("--workload", run.workload);

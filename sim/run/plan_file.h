@@ -3,7 +3,7 @@
 //
 //   kahuna sim plan 1
 //   seed 533
-//   mutant vote_twice              as --mutant; likewise `faults`, `workload`, `scenario`
+//   workload redis                 as --workload; likewise `faults`, `scenario`
 //   spec nodes=3                   a pinned choice each; all others are drawn from the seed
 //   fault crash#3                  the faults of the time line that strike, by kind and number;
 //   fault none                     ... none; without such a line: all that are drawn

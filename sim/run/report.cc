@@ -80,7 +80,7 @@ class ReportPage {
     out.text("verdict", name_of(report_.verdict)).text("reason", report_.reason);
     out.text("details", cut(report_.details, 20'000)).text("line", report_.last_line(run_.seed));
     out.text("replay", replay).text("spec", report_.spec).text("plan", report_.plan);
-    out.text("scenario", run_.scenario).text("mutant", run_.mutant).number("end", end_);
+    out.text("scenario", run_.scenario).number("end", end_);
     out.number("faultsFrom", report_.faults_from.nanos());
     out.number("healedFrom", report_.healed_from.nanos()).number("from", from_).number("to", to_);
     out.number("group", group_of(report_)).number("judge", judge());

@@ -477,14 +477,6 @@ class Run {
 }  // namespace
 
 Result<RunReport> run_seed(const RunOptions& options) {
-  if (!options.mutant.empty()) {
-#ifdef KAHUNA_MUTANTS
-    set_active_mutant(options.mutant);
-#else
-    return fail(ErrorCode::kInvalid,
-                "--mutant needs a build with planted bugs: cmake --preset mutants");
-#endif
-  }
   return Run(options).run();
 }
 

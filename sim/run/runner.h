@@ -26,7 +26,6 @@ struct RunOptions {
   std::vector<std::pair<std::string, std::string>> pins;  // see Spec
   std::string faults;    // "" = drawn, "on", "off", or a list of kinds that may happen
   std::string workload;  // "" = drawn, or a list of operation kinds (workload.h)
-  std::string mutant;    // of a KAHUNA_MUTANTS build; "" = none
   std::string scenario;  // scenario.h; "" = none
   std::string drive;     // the socket of an application's driver (sim/application); "" = none
   uint64_t until = 0;    // stop before the event after this one; 0 = run to the end
@@ -79,7 +78,7 @@ struct RunReport {
   std::string last_line(uint64_t seed) const;
 };
 
-// Errors are the user's: an option that does not parse, a mutant that is not compiled in.
+// Errors are the user's: an option that does not parse.
 Result<RunReport> run_seed(const RunOptions& options);
 
 }  // namespace kahuna::sim

@@ -164,8 +164,7 @@ class Liveness {
     std::set<std::string> keys;
     const auto add = [&](NameId key) {
       const std::string& text = workload_.history.text(key);
-      if (is_served(MUTANT(names_located_as_keys) ? text : family->stored_key(text)))
-        keys.insert(text);
+      if (is_served(family->stored_key(text))) keys.insert(text);
     };
     for (const Operation& op : workload_.history.operations()) {
       // The key of a violation is its text.

@@ -1,7 +1,5 @@
 #include "sim/world/sim_clock.h"
 
-#include "runtime/probe.h"
-
 namespace kahuna::sim {
 namespace {
 // 2026-01-01 UTC: the wall clock's truth at the beginning of a run.
@@ -68,14 +66,11 @@ TimerId SimClock::call_at(Time deadline, Callback<void()> task) {
 }
 
 void SimClock::cancel(TimerId id) {
-  if (in_turn_ && MUTANT(cancelled_timer_runs) && due())
-    return;  // as if those due had left the queue
   timers_.cancel(id);
 }
 
-void SimClock::begin_turn(bool at_the_last) {
+void SimClock::begin_turn() {
   in_turn_ = true;
-  if (at_the_last) return;
   turn_now_ = machine_.monotonic(kernel_.now);
   turn_wall_ = machine_.wall(kernel_.now);
 }

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "runtime/probe.h"
-
 namespace kahuna::sim {
 
 // A tenth of the shortest default election timeout.
@@ -124,7 +122,6 @@ void Process::set_paused(bool paused) {
   if (dead_ || paused_ == paused) return;
   CHECK(!in_turn_);
   paused_ = paused;
-  woke_up_ = !paused;
   if (!paused && !turn_pending_) postpone_turn(Duration());
 }
 
@@ -141,9 +138,7 @@ void Process::run_in_turn(Callback<void()> task) {
 
 void Process::run_turn(const Event* input) {
   in_turn_ = true;
-  // As if the time were taken before the inputs were, and the pause came in between.
-  const bool before = std::exchange(woke_up_, false) && MUTANT(time_taken_before_inputs);
-  clock_.begin_turn(before);
+  clock_.begin_turn();
   budget.begin_turn();
   if (input) run_input(*input);
   if (!inbox_.empty()) {

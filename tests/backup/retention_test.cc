@@ -9,7 +9,6 @@
 #include "kahuna/backup/prune.h"
 #include "kahuna/backup/restore.h"
 #include "kahuna/txn/timeline.h"
-#include "runtime/probe.h"
 
 namespace kahuna::backup {
 namespace {
@@ -134,14 +133,6 @@ bool keeps_the_last_readable_backup() {
 TEST(Retention, KeepsTheLastReadableBackupBehindALongArchive) {
   EXPECT_TRUE(keeps_the_last_readable_backup());
 }
-
-#ifdef KAHUNA_MUTANTS
-TEST(Retention, MutantThatReliesOnAnArchivedBackupIsSeen) {
-  set_active_mutant("retention_relies_on_an_archived_backup");
-  EXPECT_FALSE(keeps_the_last_readable_backup());
-  set_active_mutant("");
-}
-#endif
 
 TEST(Retention, ARefusalSparesTheParentsAndNoOtherChain) {
   const LetterBucket bucket("FiFliFiF");

@@ -3,8 +3,6 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "runtime/probe.h"
-
 namespace kahuna::cli {
 namespace {
 
@@ -60,14 +58,6 @@ TEST_F(MemberStates, ADeposedLeaderDoesNotCount) {
 TEST_F(MemberStates, AnOutdatedNodeMeansTheEarlierHolderOfAName) {
   EXPECT_EQ(states({status(kDone, kBefore), status(R"("voters":[])")}), "leaving member joining");
 }
-
-#ifdef KAHUNA_MUTANTS
-TEST_F(MemberStates, MutantListsAJointChangeAsDone) {
-  set_active_mutant("joint_change_listed_as_done");
-  EXPECT_EQ(states({status(kJoint)}), "removed member member");
-  set_active_mutant("");
-}
-#endif  // KAHUNA_MUTANTS
 
 }  // namespace
 }  // namespace kahuna::cli

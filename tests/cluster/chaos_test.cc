@@ -2,7 +2,7 @@
 // seed; the simulator's judges decide over the history.
 //
 // KAHUNA_CHAOS_SEED=N repeats what was drawn (not the timing), KAHUNA_CHAOS_SECONDS=S goes on for
-// longer. In a build with planted bugs (KAHUNA_MUTANTS) the same must find them.
+// longer.
 #include "tests/cluster/chaos.h"
 
 #include <gtest/gtest.h>
@@ -151,32 +151,6 @@ TEST_P(ChaosTest, WhatClientsSawIsLinearizable) {
   }
   if (HasFailure()) std::printf("%s%s", run.chaos().diary().c_str(), run.logs().c_str());
 }
-
-#ifdef KAHUNA_MUTANTS
-// A bug planted in the servers must show, within a few runs. KAHUNA_CHAOS_MUTANTS=NAME,… tries
-// others of tests/mutants.txt; those that are in the client library cannot be found here.
-TEST_P(ChaosTest, PlantedBugsAreFound) {
-  const uint64_t runs_max = number_from("KAHUNA_CHAOS_RUNS", 6);
-  const char* named = std::getenv("KAHUNA_CHAOS_MUTANTS");
-  std::istringstream mutants(named ? named : "commit_minority,dedup_ignored,replay_skips_last");
-  for (std::string mutant; std::getline(mutants, mutant, ',');) {
-    ASSERT_EQ(::setenv("KAHUNA_MUTANT", mutant.c_str(), 1), 0);
-    std::string wrong;
-    uint64_t seed = number_from("KAHUNA_CHAOS_SEED", 1) - 1;
-    for (uint64_t i = 0; wrong.empty() && i < runs_max; ++i) {
-      ChaosRun run(*network_, ++seed);
-      (void)run.run(length());
-      wrong = run.judge().wrong;
-      if (wrong.empty() && run.chaos().gave_up() > 0) wrong = "a node ended by itself\n";
-      network_->heal_all();
-    }
-    EXPECT_NE(wrong, "") << mutant << " survived " << runs_max << " runs";
-    std::printf("  %s, seed %lu: %s", mutant.c_str(), seed, wrong.c_str());
-    std::fflush(stdout);
-  }
-  ::unsetenv("KAHUNA_MUTANT");
-}
-#endif
 
 INSTANTIATE_TEST_SUITE_P(, ChaosTest, ::testing::Values("namespaces", "proxies"),
                          [](const auto& test) { return std::string(test.param); });

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <map>
 
-#include "runtime/probe.h"
 #include "tests/engine/machine.h"
 
 namespace kahuna::engine {
@@ -198,23 +197,6 @@ TEST(RocksDamage, AScanThatEndsWellHasAllRows) {
   }
   EXPECT_GT(refused, 80u);
 }
-
-#ifdef KAHUNA_MUTANTS
-TEST(RocksDamage, MutantThatTrustsTheIteratorLacksRows) {
-  set_active_mutant("scan_passes_over_damage");
-  Tables tables(1);
-  size_t lacking = 0;
-  for (const std::string& table : fill_level(tables)) {
-    tables.damage(table);
-    ASSERT_TRUE(tables.reopen().has_value());
-    auto seen = tables.scan();
-    lacking += seen && seen->size() < tables.rows().size();
-    tables.damage(table);
-  }
-  set_active_mutant("");
-  EXPECT_GT(lacking, 0u);
-}
-#endif  // KAHUNA_MUTANTS
 
 }  // namespace
 }  // namespace kahuna::engine

@@ -4,7 +4,6 @@
 
 #include "kahuna/journal/format.h"
 #include "model.h"
-#include "runtime/probe.h"
 
 namespace kahuna::journal_test {
 namespace {
@@ -148,28 +147,6 @@ TEST(JournalAdopt, SaysThatTheDiskIsFull) {
   std::string failure = adopt(h.disk, std::move(groups), "journal-1", 1, 256 * 1024);
   EXPECT_NE(failure.find("full"), std::string::npos) << failure;
 }
-
-#ifdef KAHUNA_MUTANTS
-TEST(JournalAdopt, MutantsAreSeen) {
-  auto differs = [](const char* mutant, bool faulty) {
-    Groups groups;
-    journal::RecoveredGroup& group = groups[PartitionId(4)];
-    group.hard_state = {Term(3), {NodeId(7), 1}};
-    group.released = Index(5);
-    for (uint64_t i = 6; faulty && i <= 8; ++i)
-      group.faulty.push_back({{Index(i), Term(i < 8 ? 2 : 3)}, i != 7});
-    FakeDisk disk;
-    std::string expected = describe(groups);
-    set_active_mutant(mutant);
-    EXPECT_EQ(adopt(disk, std::move(groups), "journal-1", 1, 256 * 1024), "");
-    set_active_mutant("");
-    return describe(read(disk, "journal-1", 1)) != expected;
-  };
-  EXPECT_FALSE(differs("", true));
-  EXPECT_TRUE(differs("adopted_vote_forgotten", false));
-  EXPECT_TRUE(differs("adopted_damage_forgotten", true));
-}
-#endif
 
 }  // namespace
 }  // namespace kahuna::journal_test

@@ -5,7 +5,6 @@
 
 #include "kahuna/journal/format.h"
 #include "model.h"
-#include "runtime/probe.h"
 
 namespace kahuna::journal_test {
 namespace {
@@ -69,17 +68,6 @@ std::string run(uint64_t seed) {
 TEST(JournalCopies, NothingThatWasReplacedFromRottenSegments) {
   for (uint64_t seed = 1; seed <= 130; ++seed) ASSERT_EQ(run(seed), "") << "seed " << seed;
 }
-
-#ifdef KAHUNA_MUTANTS
-TEST(JournalCopies, MutantThatForgetsTheTruncationOfALostBatchIsSeen) {
-  set_active_mutant("lost_batch_replaces_nothing");
-  uint64_t seed = 1;
-  while (seed <= 300 && run(seed).empty()) ++seed;
-  set_active_mutant("");
-  EXPECT_LE(seed, 100u);
-  std::printf("killed by seed %lu\n", static_cast<unsigned long>(seed));
-}
-#endif
 
 }  // namespace
 }  // namespace kahuna::journal_test

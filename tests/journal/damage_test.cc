@@ -233,13 +233,8 @@ bool keeps_a_vote_without_the_last_batch() {
   return true;
 }
 
-TEST(JournalDamage, AGarbledLastBatchLeavesALastingMarkAndCostsOnlyAMutantItsVote) {
+TEST(JournalDamage, AGarbledLastBatchLeavesALastingMarkAndCostsNoVote) {
   EXPECT_TRUE(keeps_a_vote_without_the_last_batch());
-#ifdef KAHUNA_MUTANTS
-  set_active_mutant("vote_in_the_last_batch");
-  EXPECT_FALSE(keeps_a_vote_without_the_last_batch());
-  set_active_mutant("");
-#endif
 }
 
 TEST(JournalDamage, BothCopiesOfTheLastTwoBatchesRottenStopsTheReplica) {
@@ -402,14 +397,6 @@ TEST(JournalDamage, AHeaderAstrayShowsThatItsBatchWasBegun) {
   for (bool seal : {false, true})
     EXPECT_EQ(open_with_a_header_astray(seal), ErrorCode::kDamaged) << seal;
 }
-
-#ifdef KAHUNA_MUTANTS
-TEST(JournalDamage, MutantThatOverlooksAHeaderAstrayIsSeen) {
-  set_active_mutant("misdirected_batch_never_begun");
-  for (bool seal : {false, true}) EXPECT_EQ(open_with_a_header_astray(seal), std::nullopt) << seal;
-  set_active_mutant("");
-}
-#endif
 
 TEST(JournalDamage, LostLastBodyIsFaultyWhenTearsAreNotTrusted) {
   for (bool distrust : {false, true}) {

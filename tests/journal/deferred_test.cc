@@ -2,7 +2,6 @@
 #include <gtest/gtest.h>
 
 #include "kahuna/journal/format.h"
-#include "runtime/probe.h"
 #include "steps.h"
 
 namespace kahuna::journal_test {
@@ -160,35 +159,6 @@ TEST_P(JournalDeferred, TheFormatStaysAfterARestart) {
   add_batches(5);
   EXPECT_EQ(h_.disk.durable_writes - before, 5U);
 }
-
-#ifdef KAHUNA_MUTANTS
-class JournalDeferredMutant : public JournalDeferred {
-  void TearDown() override { set_active_mutant(""); }
-};
-
-TEST_P(JournalDeferredMutant, ThatDefersTheHeaderOfAVoteIsSeen) {
-  set_active_mutant("header_of_a_vote_deferred");
-  EXPECT_FALSE(keeps_a_vote());
-}
-
-TEST_P(JournalDeferredMutant, ThatDefersTheFirstHeaderIsSeen) {
-  set_active_mutant("first_header_deferred");
-  EXPECT_FALSE(names_the_first_batch_of_a_segment());
-}
-
-TEST_P(JournalDeferredMutant, ThatCarriesNoHeaderIsSeen) {
-  set_active_mutant("header_not_carried");
-  add_batches(4);
-  EXPECT_FALSE(survives_rot(1, 1, 1));
-}
-
-TEST_P(JournalDeferredMutant, ThatTakesRotForATearIsSeen) {
-  set_active_mutant("deferred_header_proves_a_tear");
-  EXPECT_FALSE(reports_rot_in_the_newest_body());
-}
-
-INSTANTIATE_TEST_SUITE_P(Buffered, JournalDeferredMutant, testing::Values(Mode::kBuffered));
-#endif
 
 INSTANTIATE_TEST_SUITE_P(Buffered, JournalDeferred, testing::Values(Mode::kBuffered));
 INSTANTIATE_TEST_SUITE_P(Direct, JournalDeferred, testing::Values(Mode::kDirect));

@@ -6,7 +6,6 @@
 #include <algorithm>
 
 #include "kahuna/journal/format.h"
-#include "runtime/probe.h"
 #include "steps.h"
 
 namespace kahuna::journal_test {
@@ -400,14 +399,6 @@ TEST(Journal, AFullDiskLeavesOneSegment) {
   EXPECT_TRUE(is_there_after_a_full_disk());
 }
 
-#ifdef KAHUNA_MUTANTS
-TEST(JournalMutant, TheLastSegmentMakesRoom) {
-  set_active_mutant("last_segment_makes_room");
-  EXPECT_FALSE(is_there_after_a_full_disk());
-  set_active_mutant("");
-}
-#endif
-
 TEST(Journal, RestartsOnAFullDiskAgainAndAgain) {
   Harness h(14);
   open_ready(h);
@@ -563,16 +554,6 @@ TEST(Journal, BootsThatGetNowhereLeaveNoSegmentsBehind) {
     EXPECT_EQ(too_many, 0u) << lone;
   }
 }
-
-#ifdef KAHUNA_MUTANTS
-TEST(JournalMutant, SupersededSegmentsAreForgotten) {
-  set_active_mutant("superseded_segments_forgotten");
-  auto [most, too_many] = files_of_boots_that_get_nowhere(false);
-  EXPECT_GT(most, 10u);
-  EXPECT_GT(too_many, 0u);
-  set_active_mutant("");
-}
-#endif
 
 }  // namespace
 }  // namespace kahuna::journal_test

@@ -24,13 +24,6 @@ std::string text_of(const fs::path& path) {
   return {std::istreambuf_iterator<char>(in), {}};
 }
 
-// Every word of tests/mutants.txt: planted bugs are named by one.
-std::set<std::string> catalogue() {
-  const std::string text = text_of(kRoot / "tests/mutants.txt");
-  const std::regex word("[a-z_]+");
-  return {std::sregex_token_iterator(text.begin(), text.end(), word), std::sregex_token_iterator()};
-}
-
 struct Rule {
   std::string folder;
   std::vector<std::string> allowed;  // "runtime/time.h", "runtime/", "<rocksdb/"
@@ -185,73 +178,6 @@ TEST(Layering, VerbsPrintThroughTheConsole) {
         EXPECT_EQ(text.find(call), std::string::npos) << item.path() << " calls " << call;
     }
   }
-}
-
-// tests/mutants.txt has all planted bugs: with the seeds that catch them, or with the tests that
-// do.
-TEST(Layering, EveryPlantedBugIsInTheCatalogue) {
-  const std::regex planted("MUTANT\\(([a-z_]+)\\)");
-  const std::set<std::string> listed = catalogue();
-  size_t found = 0;
-  for (const char* top : {"runtime", "net", "kahuna", "sim"}) {
-    for (const auto& item : fs::recursive_directory_iterator(kRoot / top)) {
-      if (item.path().extension() != ".cc" && item.path().extension() != ".h") continue;
-      std::ifstream in(item.path());
-      for (std::string line; std::getline(in, line);) {
-        if (line.find("//") < line.find("MUTANT(") || line.starts_with("#define")) continue;
-        for (std::sregex_iterator it(line.begin(), line.end(), planted), end; it != end; ++it) {
-          ++found;
-          EXPECT_TRUE(listed.contains((*it)[1])) << (*it)[1] << " in " << item.path();
-        }
-      }
-    }
-  }
-  EXPECT_GT(found, 100u);
-}
-
-// tests/scenarios.txt names a planted bug that each scenario catches, or says why there is none.
-TEST(Layering, EveryScenarioCatchesAPlantedBug) {
-  const std::set<std::string> listed = catalogue();
-  std::ifstream file(kRoot / "tests/scenarios.txt");
-  const std::regex pair("([a-z_]+) \\| --scenario ([-a-z]+)( .*)? \\|.*"),
-      none("# none for ([-a-z]+): .+");
-  std::set<std::string> told;
-  for (std::string line; std::getline(file, line);) {
-    std::smatch match;
-    if (std::regex_match(line, match, pair)) {
-      EXPECT_TRUE(listed.contains(match[1])) << match[1];
-      told.insert(match[2]);
-    } else if (std::regex_match(line, match, none)) {
-      EXPECT_TRUE(told.insert(match[1]).second) << match[1] << " catches one";
-    } else {
-      EXPECT_TRUE(line.empty() || line[0] == '#') << line;
-    }
-  }
-  std::set<std::string> scenarios;
-  const std::regex row("\\{\\s*\"([a-z]+-[-a-z]+)\",\\s+\"([A-Z]-|\")");
-  for (const auto& item : fs::directory_iterator(kRoot / "sim/scenarios")) {
-    if (item.path().filename().string().starts_with("scenario")) continue;  // the framework
-    const std::string text = text_of(item.path());
-    for (std::sregex_iterator it(text.begin(), text.end(), row), end; it != end; ++it)
-      scenarios.insert((*it)[1]);
-  }
-  EXPECT_GT(scenarios.size(), 130u);
-  for (const std::string& name : scenarios) EXPECT_TRUE(told.contains(name)) << name;
-  for (const std::string& name : told) EXPECT_TRUE(scenarios.contains(name)) << name;
-}
-
-// What is compiled in a mutants build only breaks there unseen: at least its header is there.
-TEST(Layering, WhoPlantsBugsIncludesWhatDeclaresThem) {
-  size_t found = 0;
-  for (const auto& item : fs::recursive_directory_iterator(kRoot / "tests")) {
-    if (item.path().extension() != ".cc") continue;
-    const std::string text = text_of(item.path());
-    if (text.find("set_active_mutant(") == std::string::npos) continue;
-    if (item.path().filename() == "layering_test.cc") continue;
-    ++found;
-    EXPECT_NE(text.find("#include \"runtime/probe.h\""), std::string::npos) << item.path();
-  }
-  EXPECT_GT(found, 10u);
 }
 
 }  // namespace

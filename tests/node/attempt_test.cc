@@ -5,7 +5,6 @@
 #include <rapidcheck/gtest.h>
 
 #include "kahuna/node/client/router_sender.h"
-#include "runtime/probe.h"
 #include "schemas/keys_generated.h"
 #include "tests/node/txn_node.h"
 
@@ -77,14 +76,6 @@ bool read_after_reads_and_a_lock_ends() {
 TEST(Attempt, AReadAfterALockTakesANewTimestamp) {
   EXPECT_TRUE(read_after_reads_and_a_lock_ends());
 }
-
-#ifdef KAHUNA_MUTANTS
-TEST(Attempt, MutantWaitsForATimestampThatNoReadHasRequested) {
-  set_active_mutant("every_read_claims_the_time");
-  EXPECT_FALSE(read_after_reads_and_a_lock_ends());
-  set_active_mutant("");
-}
-#endif  // KAHUNA_MUTANTS
 
 TEST(Attempt, AnUncertainReaderBeginsAgainOnceAfterAChange) {
   AttemptWorld world;

@@ -8,7 +8,6 @@
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "runtime/check.h"
-#include "runtime/probe.h"
 #include "tests/node/manual_host.h"
 
 namespace kahuna::node {
@@ -162,7 +161,7 @@ TEST_F(GroupsTest, AnswersBeforeTheEngineHasTheBatch) {
   EXPECT_EQ(answered_, 1u);
 }
 
-TEST_F(GroupsTest, OnlyAMutantReportsTheEndOfAJointChangeBeforeItsCommit) {
+TEST_F(GroupsTest, ReportsTheEndOfAJointChangeOnlyAfterItsCommit) {
   const ReplicaId self{NodeId(1), 1}, leader{NodeId(2), 1}, added{NodeId(3), 1};
   const raft::Configuration joint{{self, leader, added}, {self, leader}, {}};
   raft::Message append;
@@ -187,11 +186,6 @@ TEST_F(GroupsTest, OnlyAMutantReportsTheEndOfAJointChangeBeforeItsCommit) {
     return *groups_->statuses()[0].raft.configuration;
   };
   EXPECT_EQ(reported_at(index.prev()), joint);
-#ifdef KAHUNA_MUTANTS
-  set_active_mutant("uncommitted_members_reported");
-  EXPECT_EQ(reported_at(index.prev()), joint.left());
-  set_active_mutant("");
-#endif
   EXPECT_EQ(reported_at(index), joint.left());
 }
 

@@ -4,7 +4,6 @@
 
 #include <utility>
 
-#include "runtime/probe.h"
 #include "schemas/scripts_generated.h"
 #include "schemas/tables.h"
 #include "tests/node/txn_node.h"
@@ -78,14 +77,6 @@ TEST_F(LockedRetry, FindsItsFirstAttemptWhenTheLockHasEnded) {
 TEST_F(LockedRetry, IsUnknownWhileTheLockLasts) {
   EXPECT_EQ(put_and_lose_the_answer(500_ms).error.code, ErrorCode::kUnknown);
 }
-
-#ifdef KAHUNA_MUTANTS
-TEST_F(LockedRetry, MutantDeniesTheFirstAttempt) {
-  set_active_mutant("lock_denies_an_earlier_attempt");
-  EXPECT_EQ(put_and_lose_the_answer(5_s).body, "locked");
-  set_active_mutant("");
-}
-#endif  // KAHUNA_MUTANTS
 
 class LockedScriptRetry : public LockedRetry, public testing::WithParamInterface<const char*> {};
 

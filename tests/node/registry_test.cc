@@ -8,7 +8,6 @@
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/format/rows.h"
 #include "runtime/check.h"
-#include "runtime/probe.h"
 #include "tests/node/manual_host.h"
 
 namespace kahuna::node {
@@ -207,15 +206,6 @@ TEST_F(RegistryDamage, JudgesNobodyOfWhomTheRecordCannotBeRead) {
   ASSERT_TRUE(turns_.settle());
   EXPECT_EQ(proposals_, proposals);  // nor is it recorded in the place of what is there
 }
-
-#ifdef KAHUNA_MUTANTS
-TEST_F(RegistryDamage, MutantTakesAFailedReadForNoRecord) {
-  open_with_a_damaged_record();
-  set_active_mutant("failed_read_is_no_record");
-  EXPECT_TRUE(registry_.judge(NodeId(9), "n9", {{3, 33}}).has_value());
-  set_active_mutant("");
-}
-#endif  // KAHUNA_MUTANTS
 
 }  // namespace
 }  // namespace kahuna::node

@@ -1,6 +1,5 @@
 #include "kahuna/node/replica/ephemeral_stores.h"
 #include "kahuna/node/replica/proposer.h"
-#include "runtime/probe.h"
 #include "tests/node/replica_fixture.h"
 
 namespace kahuna::node {
@@ -58,7 +57,7 @@ TEST_F(ProposerAlone, RefusedWriteGetsNoSecondReply) {
   EXPECT_TRUE(outcomes.empty());
 }
 
-TEST_F(ProposerAlone, OnlyAMutantWritesBelowASnapshotThatItHasServed) {
+TEST_F(ProposerAlone, NeverWritesBelowASnapshotThatItHasServed) {
   ASSERT_TRUE(proposer.propose(group, put(1), 1));
   proposer.on_timestamp(timestamp_requests.at(0), kIssued);
   step();
@@ -70,16 +69,11 @@ TEST_F(ProposerAlone, OnlyAMutantWritesBelowASnapshotThatItHasServed) {
     step();
     return partition::read_command(committed.back().payload.view()).value().heard >= kSnapshot;
   };
-#ifdef KAHUNA_MUTANTS
-  set_active_mutant("snapshot_not_observed");
-  EXPECT_FALSE(writes_above(2));
-  set_active_mutant("");
-#endif
   EXPECT_TRUE(writes_above(3));
 }
 
 // The unapplied entries may hold the store of the last leader.
-TEST_F(ProposerAlone, OnlyAMutantBeginsAnEphemeralStoreBeforeItsLogIsApplied) {
+TEST_F(ProposerAlone, BeginsAnEphemeralStoreOnlyAfterItsLogIsApplied) {
   ASSERT_FALSE(proposer.has_timestamp(group));
   proposer.on_timestamp(timestamp_requests.at(0), kIssued);
   EphemeralMemory memory(size_t{1} << 20);
@@ -91,11 +85,6 @@ TEST_F(ProposerAlone, OnlyAMutantBeginsAnEphemeralStoreBeforeItsLogIsApplied) {
     return !committed.empty();
   };
   EXPECT_FALSE(begins());
-#ifdef KAHUNA_MUTANTS
-  set_active_mutant("ephemeral_store_begins_too_early");
-  EXPECT_TRUE(begins());
-  set_active_mutant("");
-#endif
 }
 
 }  // namespace

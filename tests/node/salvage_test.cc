@@ -10,7 +10,6 @@
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/format/rows.h"
 #include "runtime/check.h"
-#include "runtime/probe.h"
 #include "tests/engine/model_disk.h"
 #include "tests/runtime/manual_loop.h"
 
@@ -231,44 +230,6 @@ TEST_F(SalvageTest, AnEngineThatWasRemovedByHandIsLost) {
   ASSERT_TRUE(salvaged.has_value()) << salvaged.error().text;
   EXPECT_EQ(salvaged->lost, partitions_.size());
 }
-
-#ifdef KAHUNA_MUTANTS
-class SalvageMutant : public SalvageTest {
- protected:
-  ~SalvageMutant() override { set_active_mutant(""); }
-  bool filled_ = false;
-};
-
-TEST_F(SalvageMutant, AnyErrorCountsAsLoss) {
-  make_engine(std::nullopt);
-  refused_ = "engine.old";
-  refusal_ = Error(ErrorCode::kIo, "permission denied");
-  set_active_mutant("salvage_gives_up_at_any_error");
-  auto salvaged = salvage();
-  ASSERT_TRUE(salvaged.has_value());
-  EXPECT_EQ(salvaged->lost, partitions_.size());
-}
-
-TEST_F(SalvageMutant, WantOfRoomCountsAsLoss) {
-  make_engine(std::nullopt);
-  options_.open_engine = [this](Suspend s, Host& host, Fibers& fibers, const std::string& dir) {
-    disk_.fail_appends = dir == "engine" && !std::exchange(filled_, true) ? 1'000'000 : 0;
-    return engine::open_memory_engine(s, host, fibers, dir);
-  };
-  set_active_mutant("salvage_gives_up_for_want_of_room");
-  auto salvaged = salvage();
-  ASSERT_TRUE(salvaged.has_value());
-  EXPECT_EQ(salvaged->lost, partitions_.size());
-}
-
-TEST_F(SalvageMutant, WhatWasWrittenOfAPartitionIsForgotten) {
-  make_engine(partitions_[1].id);
-  set_active_mutant("salvage_forgets_what_it_wrote");
-  auto salvaged = salvage();
-  ASSERT_TRUE(salvaged.has_value());
-  EXPECT_FALSE(install_of(*salvaged->engine, partitions_[1].id));
-}
-#endif  // KAHUNA_MUTANTS
 
 }  // namespace
 }  // namespace kahuna::node

@@ -4,7 +4,6 @@
 #include <array>
 #include <utility>
 
-#include "runtime/probe.h"
 #include "schemas/scripts_generated.h"
 #include "schemas/tables.h"
 #include "tests/node/txn_node.h"
@@ -217,16 +216,6 @@ TEST(ScriptTimeout, DoesNotDenyTheWriteOfASingleCommand) {
   EXPECT_NE(client.ask(/*again=*/false, 0).kind, kAborted);
   EXPECT_EQ(client.count(), "x");
 }
-
-#ifdef KAHUNA_MUTANTS
-TEST(ScriptRetry, MutantsRunItAgain) {
-  set_active_mutant("turn_forgets_its_first_run");
-  EXPECT_FALSE(repeats_its_first_outcome(kSecondRunWritesNothing));
-  set_active_mutant("script_anchor_by_what_it_writes");
-  EXPECT_FALSE(repeats_its_first_outcome(kSecondRunWritesElsewhere));
-  set_active_mutant("");
-}
-#endif  // KAHUNA_MUTANTS
 
 INSTANTIATE_TEST_SUITE_P(All, ScriptsAgain, testing::ValuesIn(kCases), [](const auto& info) {
   std::string name(info.param.name);

@@ -11,7 +11,6 @@
 #include "kahuna/partition/format/position.h"
 #include "kahuna/txn/timeline.h"
 #include "net/codec/frame.h"
-#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "tests/node/manual_host.h"
@@ -224,7 +223,7 @@ TEST_F(ServiceTest, AWatermarkStaysCredibleWhileAnotherLoopPassesIt) {
 }
 
 // Front doors do not know what their clients have seen.
-TEST_F(ServiceTest, OnlyAMutantForwardsAWriteBelowWhatThisNodeHasAnswered) {
+TEST_F(ServiceTest, ForwardsNoWriteBelowTheVersionOfItsReplies) {
   const Timestamp seen(kTimelineBegins.value() + 101);
   leader_ = NodeId(2);
   ask(CommandKind::kGet, 0, 0);
@@ -233,12 +232,6 @@ TEST_F(ServiceTest, OnlyAMutantForwardsAWriteBelowWhatThisNodeHasAnswered) {
   set(0, 0);
   EXPECT_EQ(forwarded_.size(), 2u);
   EXPECT_EQ(forwarded_heard_, seen);
-#ifdef KAHUNA_MUTANTS
-  set_active_mutant("forwards_without_what_was_heard");
-  set(0, 0);
-  set_active_mutant("");
-  EXPECT_LT(forwarded_heard_, seen);
-#endif
 }
 
 TEST_F(ServiceTest, OnlyAForwardedReadCarriesTheFollowersTerm) {

@@ -3,7 +3,6 @@
 
 #include <cstdlib>
 
-#include "runtime/probe.h"
 #include "schemas/keys_generated.h"
 #include "schemas/tables.h"
 #include "tests/node/txn_node.h"
@@ -14,9 +13,6 @@ namespace {
 class SplitBucket : public testing::Test {
  protected:
   SplitBucket() {
-#ifdef KAHUNA_MUTANTS
-    if (const char* mutant = std::getenv("KAHUNA_MUTANT")) set_active_mutant(mutant);
-#endif
     for (char name = '1'; name <= '6'; ++name)
       node_.write_now(std::string("b/") + name, {name}, false);
   }

@@ -4,7 +4,6 @@
 
 #include "runtime/check.h"
 #include "runtime/hash.h"
-#include "runtime/probe.h"
 
 namespace kahuna::raft::testing {
 namespace {
@@ -180,9 +179,6 @@ void Cluster::start(size_t n) {
     bool lost = node.rotten.contains(entry.index);
     if (!lost && faulty.empty()) {
       stored.push_back(entry);
-    } else if (MUTANT(faulty_counts_as_present)) {
-      stored.push_back(entry);
-      if (lost) stored.back().payload = Payload();
     } else {
       faulty.push_back({entry, lost});
       if (lost) faulty.back().entry.payload = Payload();

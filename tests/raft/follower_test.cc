@@ -1,6 +1,5 @@
 #include <gtest/gtest.h>
 
-#include "runtime/probe.h"
 #include "tests/raft/solo.h"
 
 namespace kahuna::raft::testing {
@@ -296,14 +295,6 @@ bool follower_is_bounded() {
 TEST(RaftFollower, TakesNoMoreThanItsBoundBeforeItHasApplied) {
   EXPECT_TRUE(follower_is_bounded());
 }
-
-#ifdef KAHUNA_MUTANTS
-TEST(RaftFollower, MutantThatTakesWithoutBoundIsSeen) {
-  set_active_mutant("follower_takes_without_bound");
-  EXPECT_FALSE(follower_is_bounded());
-  set_active_mutant("");
-}
-#endif
 
 // Entries 3 and 4 are of a leader that was deposed. The next one asks about entry 2, sends nothing
 // along, and has committed more.

@@ -1,5 +1,5 @@
 // The checker of Raft's invariants, shown what no correct replica does. Most of its rules are
-// proved by planted bugs (mutants_test.cc).
+// proved by planted bugs (tests/mutants).
 #include "kahuna/raft/invariants.h"
 
 #include <gtest/gtest.h>

@@ -1,6 +1,5 @@
 #include <gtest/gtest.h>
 
-#include "runtime/probe.h"
 #include "tests/raft/solo.h"
 
 namespace kahuna::raft::testing {
@@ -339,14 +338,6 @@ bool sends_no_entries_beside_a_state() {
 TEST(RaftLeader, SendsNoEntriesBesideAState) {
   EXPECT_TRUE(sends_no_entries_beside_a_state());
 }
-
-#ifdef KAHUNA_MUTANTS
-TEST(RaftLeader, MutantThatSendsEntriesBesideAStateIsSeen) {
-  set_active_mutant("appends_beside_a_state");
-  EXPECT_FALSE(sends_no_entries_beside_a_state());
-  set_active_mutant("");
-}
-#endif
 
 TEST(RaftLeader, TrimsToWhatEveryVoterHasDurably) {
   Solo solo;

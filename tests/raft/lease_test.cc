@@ -2,7 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include "runtime/probe.h"
 #include "tests/raft/solo.h"
 
 namespace kahuna::raft::testing {
@@ -49,14 +48,6 @@ bool holds_from_the_sending() {
 TEST(RaftLease, HoldsFromTheSendingForLessThanWasPromised) {
   EXPECT_TRUE(holds_from_the_sending());
 }
-
-#ifdef KAHUNA_MUTANTS
-TEST(RaftLease, MutantThatCountsFromTheReceiptIsSeen) {
-  set_active_mutant("lease_counted_from_receipt");
-  EXPECT_FALSE(holds_from_the_sending());
-  set_active_mutant("");
-}
-#endif
 
 TEST(RaftLease, NeedsAQuorumOfPromises) {
   Solo solo(Solo::fresh(), with_leases(), 5);

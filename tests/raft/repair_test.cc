@@ -4,7 +4,6 @@
 
 #include <functional>
 
-#include "runtime/probe.h"
 #include "tests/raft/cluster.h"
 
 namespace kahuna::raft::testing {
@@ -57,14 +56,6 @@ TEST(RaftRepair, AnswersOfTheSameTermProveNothing) {
   EXPECT_TRUE(keeps_its_promise());
 }
 
-#ifdef KAHUNA_MUTANTS
-TEST(RaftRepair, MutantThatBelievesThemIsSeen) {
-  set_active_mutant("never_had_in_the_same_term");
-  EXPECT_FALSE(keeps_its_promise());
-  set_active_mutant("");
-}
-#endif
-
 // 1 leads, and all have what it wrote.
 void settle_under_one(Cluster& cluster) {
   cluster.settle();
@@ -99,13 +90,8 @@ bool awaits_the_end_of_its_leader() {
   return has_waited;
 }
 
-TEST(RaftRepair, AnUncertainReplicaCatchesUpWithoutAnElectionUnlikeItsMutant) {
+TEST(RaftRepair, AnUncertainReplicaCatchesUpWithoutAnElection) {
   EXPECT_TRUE(awaits_the_end_of_its_leader());
-#ifdef KAHUNA_MUTANTS
-  set_active_mutant("certain_too_early");
-  EXPECT_FALSE(awaits_the_end_of_its_leader());
-  set_active_mutant("");
-#endif
 }
 
 // Of what was committed the log of 3, which has lost its state, holds everything, and 1 has a state
@@ -201,14 +187,6 @@ TEST(RaftRepair, AnOfferIsJudgedByTheLogItBegins) {
   EXPECT_TRUE(takes_an_offer_in_parts());
 }
 
-#ifdef KAHUNA_MUTANTS
-TEST(RaftRepair, MutantThatJudgesItByWhatItBringsIsSeen) {
-  set_active_mutant("offer_judged_by_what_it_brings");
-  EXPECT_FALSE(takes_an_offer_in_parts());
-  set_active_mutant("");
-}
-#endif
-
 // 2 lacks much of what 1 has, which has no state, and one offer takes one entry of it. True: 2
 // leads before it would have campaigned again by its timer.
 bool takes_all_offers_at_once() {
@@ -241,14 +219,6 @@ bool takes_all_offers_at_once() {
 TEST(RaftRepair, WhoTookAnOfferAsksAgainAtOnce) {
   EXPECT_TRUE(takes_all_offers_at_once());
 }
-
-#ifdef KAHUNA_MUTANTS
-TEST(RaftRepair, MutantThatTakesOneOfferATimeoutIsSeen) {
-  set_active_mutant("offers_once_a_timeout");
-  EXPECT_FALSE(takes_all_offers_at_once());
-  set_active_mutant("");
-}
-#endif
 
 // Of two voters the other one never had the entry: it cannot have been committed without it.
 TEST(RaftRepair, GoesOnWithoutWhatTheOtherOfTwoNeverHad) {
@@ -304,14 +274,6 @@ bool goes_on_without_state_and_entry() {
 TEST(RaftRepair, WhatLostItsStateGoesOnWithoutWhatTheOtherOfTwoNeverHad) {
   EXPECT_TRUE(goes_on_without_state_and_entry());
 }
-
-#ifdef KAHUNA_MUTANTS
-TEST(RaftRepair, MutantThatAsksForNothingWithoutAStateIsSeen) {
-  set_active_mutant("stateless_asks_for_nothing");
-  EXPECT_FALSE(goes_on_without_state_and_entry());
-  set_active_mutant("");
-}
-#endif
 
 // ... but if it has lost it as well, the entry may have been committed.
 TEST(RaftRepair, WaitsWhenBothOfTwoHaveLostIt) {

@@ -7,10 +7,8 @@ import functools
 import itertools
 import os
 from collections.abc import Callable, Iterable
-from multiprocessing.pool import ThreadPool
 from pathlib import Path
 
-import mutants
 import project
 from ctest import Test, run_tests
 from reach import Reach, is_below
@@ -107,24 +105,6 @@ def long_scenarios(run: Run) -> None:
         run.step(name, run.server_and(), "./dev", "sim", "--scenario", name, "--seed", "1", "--wall-limit", "7200")
 
 
-def planted_bugs(run: Run) -> None:
-    run.tests("mutants", Selection(name="Mutant|PlantedBugs"))
-    run.require_unchanged(run.server_and())
-    project.build("mutants", ["kahuna"])
-    fingerprint = project.fingerprint(run.contents, run.server_and())
-    rows, seeds = mutants.read_rows(), mutants.read_seeds()
-    due = [row for row in rows if run.is_due(f"{fingerprint} {row.name}")]
-    with ThreadPool(len(os.sched_getaffinity(0))) as pool:
-        for row, (seed, report) in pool.imap_unordered(lambda row: (row, mutants.catch(row, seeds.get(row.name))), due):
-            print(report)
-            if seed:
-                seeds[row.name] = seed
-                mutants.write_seeds(rows, seeds)
-                run.remember(f"{fingerprint} {row.name}")
-            else:
-                run.failed.append(row.name)
-
-
 def fuzzers(run: Run) -> None:
     for source in sorted(project.ROOT.glob("fuzz/*_fuzz.cc")):
         name = source.stem.removesuffix("_fuzz")
@@ -155,7 +135,7 @@ PARTS: dict[str, Callable[[Run], None]] = {
     "scenarios": long_scenarios,
     "asan": lambda run: tests(run, "asan", "release-only"),
     "tsan": lambda run: tests(run, "tsan", "release-only"),
-    "mutants": planted_bugs,
+    "mutants": lambda run: run.step("mutants", run.server_and("tests/mutants"), "./dev", "mutants"),
     "fuzz": fuzzers,
     "clients": clients,
     "packages": packages,

@@ -4,8 +4,6 @@
 #include <map>
 #include <tuple>
 
-#include "runtime/probe.h"
-
 namespace kahuna::cli {
 namespace {
 
@@ -23,7 +21,7 @@ class ReplicaReport {
   }
 
   void count(MemberList::Member& member) const {
-    const bool is_joint = !field("leaving").items.empty() && !MUTANT(joint_change_listed_as_done);
+    const bool is_joint = !field("leaving").items.empty();
     const bool is_voter = lists("voters", member);
     const bool was_voter = is_joint ? lists("leaving", member) : is_voter;
     member.votes += is_voter || was_voter;

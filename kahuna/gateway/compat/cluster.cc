@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "kahuna/node/loops/status.h"
-#include "runtime/probe.h"
 
 namespace kahuna::gateway::compat {
 
@@ -42,7 +41,7 @@ Type type_of(const Error& error, bool writes) {
     default: break;
   }
   const bool may_have_happened = writes && did_it_happen(error.code) == Happened::kUnknown;
-  if (may_have_happened && !MUTANT(frontend_denies_unknown_outcome)) return Type::kErrored;
+  if (may_have_happened) return Type::kErrored;
   return may_retry(error.code) == Retry::kNever ? Type::kErrored : Type::kRetry;
 }
 

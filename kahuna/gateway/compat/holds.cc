@@ -123,7 +123,6 @@ Hold end_hold(Cluster& cluster, Suspend s, const node::HoldSender& sender, const
 Floor find_floor(Cluster& cluster, Suspend s) {
   Floor floor;
   const auto names = list_holds(cluster, s, "o");
-  if (!names && MUTANT(unread_floor_has_no_holds)) return floor;
   if (!names) return {.type = type_of(names.error(), /*writes=*/false)};
   const auto order = [](const Moment& a, const Moment& b) {
     return std::tie(a.ms, a.counter, a.node) < std::tie(b.ms, b.counter, b.node);

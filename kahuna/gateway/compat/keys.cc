@@ -108,8 +108,6 @@ Result<Request> request_of(Cluster& cluster, Suspend s, const Read& read) {
     if (FAULT_POINT(snapshot_read_times_out)) return fail(ErrorCode::kTimeout, "a fault point");
     ASSIGN_OR_RETURN(request.at, cluster.snapshot_at(s, read.at));
   }
-  if (MUTANT(frontend_reads_stale_snapshot) && read.revision < 0)
-    request.at = cluster.service.view().marks().version;
   return request;
 }
 

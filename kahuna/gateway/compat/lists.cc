@@ -8,7 +8,6 @@
 #include "kahuna/text/encoding.h"
 #include "kahuna/txn/attempt.h"
 #include "kahuna/txn/due_keys.h"
-#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "schemas/tables.h"
@@ -204,8 +203,7 @@ Page list_range(Cluster& cluster, Suspend s, const Range& range) {
                                          .at = is_past ? moment_of(found->at) : Moment(),
                                          .ephemeral = range.ephemeral}},
                                        /*exists_only=*/false);
-    if (own[0].type != Type::kGot && own[0].type != Type::kDoesNotExist &&
-        !MUTANT(range_omits_an_unread_key))
+    if (own[0].type != Type::kGot && own[0].type != Type::kDoesNotExist)
       return {.type = own[0].type};
     if (own[0].type == Type::kGot) page.items.push_back(std::move(own[0]));
   }

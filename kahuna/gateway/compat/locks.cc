@@ -3,7 +3,6 @@
 #include "kahuna/gateway/compat/parts.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/state/kinds.h"
-#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/locks_generated.h"
 #include "schemas/tables.h"
@@ -46,8 +45,7 @@ LockReply acquire_lock(Cluster& cluster, Suspend s, const Lock& lock) {
   });
   const node::Response response = cluster.call(s, std::move(request));
   if (!response.ok()) return {.type = type_of_lock(response.error)};
-  if (response.answer != Answer::kDone && !MUTANT(frontend_grants_a_busy_lock))
-    return {.type = LockType::kBusy};
+  if (response.answer != Answer::kDone) return {.type = LockType::kBusy};
   return {.type = LockType::kLocked, .token = response.revision.value()};
 }
 

@@ -12,7 +12,6 @@
 #include "kahuna/node/admission/fiber_permit.h"
 #include "kahuna/node/loops/status.h"
 #include "kahuna/partition/format/position.h"
-#include "runtime/probe.h"
 
 namespace kahuna::gateway::compat {
 
@@ -226,8 +225,7 @@ class OperationTable final : public Operations,
   }
 
   Entry set(Suspend s, const Set& set) override {
-    const Right right = caller_ && MUTANT(http_writes_need_read_right) ? kRead : kWrite;
-    return perform(s, "set", on_key(s, right, set.key), set, [&](const Set& own) {
+    return perform(s, "set", on_key(s, kWrite, set.key), set, [&](const Set& own) {
       return own.within.session ? sessions_.set(s, own) : set_key(cluster_, s, own);
     });
   }

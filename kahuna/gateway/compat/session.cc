@@ -7,7 +7,6 @@
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/state/state_machine.h"
-#include "runtime/probe.h"
 
 namespace kahuna::gateway::compat {
 namespace {
@@ -271,7 +270,7 @@ Result<std::map<std::string, Entry>> Session::scan(Suspend s, const std::string&
       if (is_ephemeral != ephemeral || !key.starts_with(prefix) || (!end.empty() && key >= end))
         break;
       if (bucket_in(key) != bucket) continue;
-      if (!MUTANT(session_scan_hides_own_writes)) found.erase(key);
+      found.erase(key);
       if (at->second.shown.type != Type::kGot) continue;
       found.emplace(key, at->second.shown);
       ++own;

@@ -9,7 +9,6 @@
 #include "kahuna/node/admission/connections.h"
 #include "kahuna/node/loops/status.h"
 #include "runtime/hash.h"
-#include "runtime/probe.h"
 
 namespace kahuna::gateway::compat {
 namespace {
@@ -193,7 +192,7 @@ End Sessions::roll_back(Suspend s, const SessionRef& within, const std::string& 
   if (!turn) return {.type = Type::kRetry};
   const bool may_be_committed = session->end && (session->end->type == Type::kCommitted ||
                                                  session->end->type == Type::kErrored);
-  if (may_be_committed && !MUTANT(rollback_denies_a_commit)) return *session->end;
+  if (may_be_committed) return *session->end;
   session->give_up(s, Type::kRolledBack);
   return {.type = Type::kRolledBack};
 }
@@ -222,7 +221,7 @@ std::vector<Entry> Sessions::once(Suspend s, const SessionRef& within, uint64_t 
   Written written = execute<Written>(s, within, [&](Session& session) {
     const auto operation = operation_of(within);
     const auto before = session.answered.find(operation);
-    if (before != session.answered.end() && !MUTANT(session_repeats_a_write))
+    if (before != session.answered.end())
       return before->second.digest == digest ? Written{.entries = before->second.entries}
                                              : Written{.type = Type::kErrored};
     if (!session.charge().admit(0)) return Written{.type = Type::kRetry};

@@ -9,7 +9,6 @@
 #include "kahuna/node/api/frontend_api.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/txn/timeline.h"
-#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/watch_generated.h"
@@ -29,7 +28,7 @@ constexpr int64_t kShutdown = 5;  // a reason to lag
 uint64_t version_before(const std::vector<Moment>& moments) {
   uint64_t first = 0;
   for (const Moment& moment : moments) {
-    if (!moment || MUTANT(frames_resume_from_now)) continue;
+    if (!moment) continue;
     const int64_t ms = std::max<int64_t>(moment.ms - kRepeated.millis(), 1);
     const uint64_t version = txn::timestamp_of(static_cast<uint64_t>(ms)).value() |
                              std::min<uint32_t>(moment.counter, 0xffff);
@@ -66,7 +65,7 @@ class Run {
       const auto events = Body<watch::Events>::read(response.body);
       if (response.ok())
         gives_up = Time::max();
-      else if (is_opened_ && !MUTANT(frames_silent_when_cut_off))
+      else if (is_opened_)
         gives_up = std::min(gives_up, clock.now() + kWatchOutageMax);
       if (!response.ok() && may_retry(response.error.code) != Retry::kNever &&
           response.error.code != ErrorCode::kClosed && clock.now() < gives_up) {

@@ -56,8 +56,7 @@ void Hub::add(const WatcherPtr& watcher, keyspace::Keys keys, int64_t start,
   watcher->next_ = start;
   watcher->place_ =
       (watcher->keys_.end.empty() ? of_keys_ : of_ranges_).emplace(watcher->keys_.key, watcher);
-  watcher->is_live_ =
-      (start > through_ || MUTANT(etcd_watch_joins_with_a_gap)) && start >= compacted_;
+  watcher->is_live_ = start > through_ && start >= compacted_;
   if (!watcher->is_live_) enqueue(watcher, {});
 }
 
@@ -68,7 +67,7 @@ void Hub::remove(Watcher& watcher) {
 }
 
 bool Hub::is_caught_up(const Watcher& watcher) const {
-  return (watcher.is_live_ || MUTANT(etcd_progress_runs_ahead)) && watcher.next_ <= through_ + 1;
+  return watcher.is_live_ && watcher.next_ <= through_ + 1;
 }
 
 std::vector<Hub::WatcherPtr> Hub::all() const {
@@ -245,8 +244,7 @@ void Hub::catch_up(const WatcherPtr& watcher) {
       return pass_compaction(watcher, reply.status.compacted);
     // A revision that is too large to be joined is as good as compacted: the client must list again.
     if (reply.refusal != Refusal::kNone) return lose(watcher, reply.status.revision + 1);
-    const bool repeats = MUTANT(etcd_watch_repeats_events) && watcher->next_ < reply.through;
-    watcher->next_ = std::max(watcher->next_, reply.through + (repeats ? 0 : 1));
+    watcher->next_ = std::max(watcher->next_, reply.through + 1);
     if (!reply.events.empty()) watcher->take(addresses_of(shared_events(reply)), reply.through);
     enqueue(watcher, {});
   });
@@ -261,7 +259,7 @@ void Hub::pass_compaction(const WatcherPtr& watcher, int64_t compacted) {
     if (reply.refusal == Refusal::kCompacted) return enqueue(watcher, {});
     const bool is_unchanged =
         !reply.step.pairs.empty() && reply.step.pairs[0].modified < watcher->next_;
-    if (!is_unchanged && !MUTANT(etcd_watch_ignores_compaction)) return lose(watcher, compacted);
+    if (!is_unchanged) return lose(watcher, compacted);
     watcher->next_ = compacted + 1;
     enqueue(watcher, {});
   });

@@ -4,7 +4,6 @@
 
 #include "kahuna/gateway/etcd/lease_rights.h"
 #include "kahuna/gateway/etcd/methods.h"
-#include "runtime/probe.h"
 #include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::etcd {
@@ -74,7 +73,6 @@ class Contender final : public std::enable_shared_from_this<Contender> {
     Step step{.what = Step::What::kTxn,
               .compares = {{.keys = own_, .field = keyspace::Field::kCreated, .number = created_}},
               .then = {in_front}};
-    if (MUTANT(etcd_lock_outlives_its_key)) step.compares.clear();
     call_->space->submit(
         {.step = std::move(step)},
         [self = shared_from_this()](const Result<Reply>& reply) { self->on_queue(reply); },
@@ -92,8 +90,7 @@ class Contender final : public std::enable_shared_from_this<Contender> {
       call_->fail(kTooManyRequests);
     if (!call_->is_open() || !call_->may(Right::kWrite, *call_->kept_keys)) return withdraw();
     const auto& in_front = reply->step.replies.at(0).pairs;
-    if (in_front.empty() || (call_->on_end && MUTANT(etcd_lock_waits_once)))
-      return grant(reply->status.revision);
+    if (in_front.empty()) return grant(reply->status.revision);
     call_->set_open_ended();
     const auto wait = std::make_shared<Wait>(shared_from_this());
     hub.add(wait, {in_front[0].key}, reply->status.revision + 1, reply->status);

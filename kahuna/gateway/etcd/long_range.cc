@@ -23,8 +23,7 @@ class LongRange : public std::enable_shared_from_this<LongRange> {
         is_local_(!deletes_ && Fields(call.request).flag(etcdpb::Range::kSerializable)),
         sorted_(Order{selection_.order, selection_.descending}),
         memory_(call.charge()->account()) {
-    if (selection_.revision <= 0 && !MUTANT(etcd_long_range_reads_the_newest))
-      selection_.revision = status_.revision - (deletes_ ? 1 : 0);
+    if (selection_.revision <= 0) selection_.revision = status_.revision - (deletes_ ? 1 : 0);
   }
 
   void measure() { read(next_page(), &LongRange::on_measured); }

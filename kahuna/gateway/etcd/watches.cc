@@ -2,7 +2,6 @@
 #include <algorithm>
 
 #include "kahuna/gateway/etcd/methods.h"
-#include "runtime/probe.h"
 #include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::etcd {
@@ -136,8 +135,7 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
       while (watches_.contains(next_id_)) ++next_id_;
       request.id = next_id_++;
     }
-    if (request.start == 0)
-      request.start = status.revision + (MUTANT(etcd_watch_begins_a_revision_early) ? 0 : 1);
+    if (request.start == 0) request.start = status.revision + 1;
     if (request.wants_progress) idle_alarm_.within(call_->context.options.progress_interval);
     send(request.id, status.revision, Writer().number(WatchReply::kCreated, true).take());
     const auto watch = watches_[request.id] = std::make_shared<Watch>(*this, request);

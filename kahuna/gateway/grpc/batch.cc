@@ -155,7 +155,6 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
       frame = {};
       items = 0;
     };
-    if (MUTANT(batch_drops_a_reply) && waiting_.size() > 1) waiting_.back().clear();
     for (std::string& each : waiting_) {
       const std::string envelope = std::move(each);
       replies_.set(replies_.bytes() - envelope.size());

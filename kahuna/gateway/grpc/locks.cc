@@ -1,7 +1,6 @@
 // Locker.
 #include "kahuna/gateway/grpc/entries.h"
 #include "kahuna/gateway/grpc/method.h"
-#include "runtime/probe.h"
 #include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::grpc {
@@ -38,9 +37,7 @@ std::string unlock(Suspend s, Operations& operations, const Fields& request) {
   using In = pb::UnlockRequest;
   const compat::Lock lock{.resource = request.text(In::kResource),
                           .owner = request.text(In::kOwner),
-                          .ephemeral = is_ephemeral(request, MUTANT(grpc_unlock_misreads_durability)
-                                                                 ? pb::TryLockRequest::kDurability
-                                                                 : In::kDurability)};
+                          .ephemeral = is_ephemeral(request, In::kDurability)};
   return Writer()
       .number(pb::UnlockResponse::kType, static_cast<int64_t>(operations.unlock(s, lock).type))
       .take();

@@ -9,7 +9,6 @@
 #include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/gateway/redis/streams/streams.h"
 #include "kahuna/gateway/redis/types/types.h"
-#include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
 namespace {
@@ -270,7 +269,7 @@ size_t end_of_keys(const Command& command, Args args) {
 
 void each_right(const Command& command, Args args, const NeedRight& need) {
   if (command.needs) return command.needs(args, need);
-  bool writes = command.writes && !MUTANT(redis_writes_need_read_right);
+  bool writes = command.writes;
   each_key(command, args, [&](std::string_view key) {
     need(writes ? access::Right::kWrite : access::Right::kRead, key, false);
     writes = writes && !command.keys.has_destination;

@@ -303,8 +303,7 @@ void Connection::start(const CountedPtr<Entry>& entry) {
 
 // The service would refuse these commands, too. But clients of Redis know LOADING, and wait it out.
 bool Connection::refuses_while_starting(Entry& entry) {
-  if (context_.cluster.service.view().is_open() || MUTANT(redis_serves_while_starting))
-    return false;
+  if (context_.cluster.service.view().is_open()) return false;
   const Command& command = *entry.command;
   const bool uses_keys = queued_ ? command.control == Control::kExec
                                  : command.run || command.control == Control::kWatch ||
@@ -391,7 +390,6 @@ void Connection::retry(Entry& entry, Timestamp age) {
   entry.is_retried = true;
   node::Request request{.age = age, .hides_versions = true, .inspects = entry.inspects};
   CHECK(make_request(entry.job(), context_.cluster.service.view().level(), request.command));
-  if (MUTANT(redis_retries_with_new_id)) entry.operation = context_.cluster.next_operation();
   request.command.operation = entry.operation;
   if (entry.command->writes && context_.event_setting.needs_events()) add_events(request.command);
   request.again = entry.is_doubtful;

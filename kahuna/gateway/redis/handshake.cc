@@ -7,7 +7,6 @@
 #include "kahuna/gateway/redis/execution/scope.h"
 #include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/node/auth/gate.h"
-#include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
 namespace {
@@ -113,7 +112,7 @@ Reply select(Args args, Client& client) {
   if (*number < 0 || *number >= partition::kDatabases)
     return Reply::error("ERR DB index is out of range");
   // A starting node does not know the cluster's level, so a connection checks it with each command.
-  const bool checks_level = client.id == 0 || MUTANT(redis_select_is_refused_at_start);
+  const bool checks_level = client.id == 0;
   if (const Result<> upgraded = client.context.cluster.is_upgraded();
       checks_level && !upgraded && *number != 0)
     return reply_of(upgraded.error());

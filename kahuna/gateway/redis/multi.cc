@@ -4,7 +4,6 @@
 
 #include "kahuna/gateway/redis/connection.h"
 #include "runtime/check.h"
-#include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
 
@@ -19,7 +18,7 @@ void Connection::control(const CountedPtr<Entry>& entry) {
     case Control::kDiscard:
       if (!queued_) return entry->reply(Reply::error("ERR DISCARD without MULTI"));
       queued_.reset();
-      if (!MUTANT(redis_discard_keeps_watches)) unwatch();
+      unwatch();
       return entry->reply(Reply::ok());
     case Control::kWatch:
       if (queued_) return entry->reply(Reply::error("ERR WATCH inside MULTI is not allowed"));
@@ -80,11 +79,11 @@ void Connection::exec(const CountedPtr<Entry>& entry) {
     authorize(*each);  // rights may have changed since it was queued
     if (!each->command) return entry->reply(Reply::error(each->refusal));
   }
-  if (queued->is_void && !MUTANT(redis_exec_ignores_errors))
+  if (queued->is_void)
     return entry->reply(
         Reply::error("EXECABORT Transaction discarded because of previous errors."));
   // Only a client with a successful WATCH expects nil, and then begins again.
-  if (has_failed_watch && !MUTANT(redis_failed_watch_is_ignored))
+  if (has_failed_watch)
     return entry->reply(
         watched && !watched->empty()
             ? Reply{.kind = Reply::Kind::kNilList}
@@ -123,7 +122,7 @@ void Connection::on_state_reply(const Entry& entry, const Reply& reply) {
   const bool is_fault_of_node = entry.is_dropped ||
                                 ending_of(reply) == node::Ending::kUnavailable ||
                                 (control == Control::kSubscribe && !context_.cluster.is_upgraded());
-  if (!is_fault_of_node || MUTANT(redis_refused_state_keeps_connection)) return;
+  if (!is_fault_of_node) return;
   leave();
   drops_input_ = true;
 }
@@ -133,7 +132,7 @@ void Connection::end_transaction(const Reply& reply) {
   if (std::exchange(queued_, nullptr)) unwatch();
   if (watcher_ && !watched_) end_turn(context_, *watcher_);
   const std::unique_ptr<Settings> before = std::move(before_exec_);
-  if (!before || reply.kind == Reply::Kind::kList || MUTANT(redis_aborted_exec_selects)) return;
+  if (!before || reply.kind == Reply::Kind::kList) return;
   client_.set_name(before->name);
   client_.version = before->version;
   client_.database = before->database;

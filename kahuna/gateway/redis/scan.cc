@@ -161,7 +161,6 @@ Result<Reply> scan(Args args, Scope& scope) {
   });
   RETURN_IF_ERROR(filter.status());
   if (options.type) RETURN_IF_ERROR(keep_type(scope, page.keys, *options.type));
-  if (MUTANT(redis_scan_ends_early)) page.next.clear();
   return scanned(page.next.empty() ? 0 : make_cursor(scope.context, page.next), page.keys);
 }
 

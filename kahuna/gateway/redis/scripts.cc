@@ -58,8 +58,7 @@ Result<ScriptText> find_script(Scope& scope, const std::string& sha) {
 
 bool has_right_somewhere(const Scope& scope, access::Right right) {
   const auto grants_it = [right](const auto& grant) { return grant.second >= right; };
-  return !scope.grants || std::ranges::any_of(*scope.grants, grants_it) ||
-         MUTANT(redis_any_user_stores_scripts);
+  return !scope.grants || std::ranges::any_of(*scope.grants, grants_it);
 }
 
 Result<> store_script(Scope& scope, const lua::Script& script, bool is_loaded) {
@@ -71,7 +70,7 @@ Result<> store_script(Scope& scope, const lua::Script& script, bool is_loaded) {
       context.port->scripts.add(unstored_name(sha), std::string(script.text));
     return {};
   }
-  if (context.cluster.is_upgraded() && !MUTANT(redis_script_stays_on_its_node)) {
+  if (context.cluster.is_upgraded()) {
     partition::Command put{.key = script_key(sha), .value = std::string(script.text)};
     if (!is_loaded) {
       put.kind = partition::kPut;

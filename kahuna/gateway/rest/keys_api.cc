@@ -10,7 +10,6 @@
 #include "kahuna/text/typed.h"
 #include "kahuna/text/writer.h"
 #include "runtime/duration_text.h"
-#include "runtime/probe.h"
 #include "runtime/reason.h"
 
 namespace kahuna::gateway::rest {
@@ -121,8 +120,7 @@ void put(Suspend s, compat::Operations& operations, const KeysRequest& request) 
 void remove(Suspend s, compat::Operations& operations, const KeysRequest& request) {
   write_if(s, operations, request, [&](const Conditions& simple) {
     compat::Key key{.key = request.key, .ephemeral = request.query.contains("ephemeral")};
-    if (simple.match && !simple.match->is_any && !MUTANT(rest_delete_ignores_if_match))
-      key.if_revision = simple.match->revisions[0];
+    if (simple.match && !simple.match->is_any) key.if_revision = simple.match->revisions[0];
     // No key with a value has this revision, so the response is 412 or 404.
     if (simple.none_match) key.if_revision = -1;
     return operations.remove(s, key);

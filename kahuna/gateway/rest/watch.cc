@@ -11,7 +11,6 @@
 #include "kahuna/gateway/server/admission.h"
 #include "kahuna/node/api/frontend_api.h"
 #include "kahuna/text/writer.h"
-#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/watch_generated.h"
@@ -95,7 +94,6 @@ std::string text_of(const watch::Event& event, const std::string& token) {
 // Moves `place` behind the events. A response without events sends the id alone, which EventSource
 // keeps too.
 void send_events(http::Response& response, const watch::Events& events, Place& place) {
-  const std::string earlier = MUTANT(first_event_ids_lose_changes) ? place.token() : "";
   place.from = events.from();
   const auto list = all(events.events());
   const auto take_positions = [&](bool of_the_cluster) {
@@ -109,9 +107,8 @@ void send_events(http::Response& response, const watch::Events& events, Place& p
     const watch::Event &event = *list[i], &next = *list[i + 1];
     // Only the last event of a log entry moves past that entry.
     const bool ends = next.partition() != event.partition() || next.index() != event.index();
-    place.positions[event.partition()] =
-        event.index() - (ends || MUTANT(event_id_passes_its_entry) ? 0 : 1);
-    response.send(text_of(event, earlier.empty() ? place.token() : earlier));
+    place.positions[event.partition()] = event.index() - (ends ? 0 : 1);
+    response.send(text_of(event, place.token()));
   }
   take_positions(/*of_the_cluster=*/false);
   response.send(list.empty() ? ": no change\nid: " + place.token() + "\n\n"
@@ -143,14 +140,12 @@ void serve_watch(Suspend s, node::FrontendApi& service, const KeysRequest& reque
   if (!is_allowed()) return;
   Time gives_up = clock.now() + compat::kWatchOutageMax;
   for (bool has_begun = false; response.is_open();) {
-    const bool waits = has_begun || MUTANT(first_event_ids_lose_changes);
     node::Response result =
-        poll_events(s, service, key, is_prefix, place, waits ? kIdle : Duration());
+        poll_events(s, service, key, is_prefix, place, has_begun ? kIdle : Duration());
     if (!is_allowed()) return;
     if (!result.ok()) {
       const bool may_pass = may_retry(result.error.code) != Retry::kNever;
       gives_up = std::min(gives_up, clock.now() + compat::kWatchOutageMax);
-      if (has_begun && MUTANT(events_silent_when_cut_off)) gives_up = Time::max();
       if (!may_pass || result.error.code == ErrorCode::kClosed || clock.now() >= gives_up)
         return end_watch(response, has_begun, may_pass ? 503 : 400, result.error.text);
       s.sleep_until(clock.now() + kPause);

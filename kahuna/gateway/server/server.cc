@@ -115,7 +115,7 @@ class Server final : public Ports {
     const bool is_refused = !make_room();
     if (is_refused && !make_room_for_refusal()) return;  // closes it
     // A refused connection lingers. If it took room, clients that retry would keep the port full.
-    const bool takes_room = !is_refused || MUTANT(refused_connections_take_room);
+    const bool takes_room = !is_refused;
     const uint64_t id = next_++;
     connections_[id] = {port,
                         std::make_unique<Connection>(host_, std::move(stream), *port, is_refused,

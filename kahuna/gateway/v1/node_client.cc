@@ -9,7 +9,6 @@
 #include "kahuna/node/auth/rights.h"
 #include "kahuna/node/client/router_sender.h"
 #include "runtime/check.h"
-#include "runtime/probe.h"
 #include "runtime/reason.h"
 
 namespace kahuna::gateway::v1 {
@@ -83,7 +82,7 @@ void NodeClient::ask(client::Request request, Done<client::Reply> done) {
   sent.caller = settings.caller;
   if (writes && !sent.age) sent.age = settings.age;
   sent.command.heard = std::max(observed_, backend_.service.view().marks().version);
-  if (writes && settings.operation && !MUTANT(request_id_is_ignored)) {
+  if (writes && settings.operation) {
     sent.command.operation = *settings.operation;
     sent.command.watermark = settings.operation->birth;
     sent.again = true;  // the node cannot know whether this is the first attempt

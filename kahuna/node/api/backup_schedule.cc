@@ -4,14 +4,13 @@
 
 #include "kahuna/text/reader.h"
 #include "kahuna/text/writer.h"
-#include "runtime/probe.h"
 
 namespace kahuna::node {
 
 BackupState state_under(const BackupSchedule& schedule, BackupState state) {
   const bool is_its_failure = state.failed_set_ms != 0 ? state.failed_set_ms == schedule.set_ms
                                                        : state.failed_ms > schedule.set_ms;
-  if (!is_its_failure && !MUTANT(schedule_inherits_a_failure)) {
+  if (!is_its_failure) {
     state.error.clear();
     state.failed_node.clear();
     state.failed_ms = state.failed_set_ms = 0;

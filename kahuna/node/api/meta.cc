@@ -1,7 +1,5 @@
 #include "kahuna/node/api/meta.h"
 
-#include "runtime/probe.h"
-
 namespace kahuna::node {
 
 Result<std::optional<partition::Record>> Meta::read(std::string_view key) {
@@ -10,7 +8,6 @@ Result<std::optional<partition::Record>> Meta::read(std::string_view key) {
   auto record = meta->get(key);
   if (record) return record;
   failed(record.error());
-  if (MUTANT(failed_read_is_no_record)) return std::nullopt;
   return record;
 }
 

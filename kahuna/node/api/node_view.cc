@@ -2,7 +2,6 @@
 
 #include "kahuna/node/api/meta.h"
 #include "kahuna/partition/format/position.h"
-#include "runtime/probe.h"
 
 namespace kahuna::node {
 
@@ -15,14 +14,14 @@ SemanticLevel NodeView::level() const {
 }
 
 PartitionId NodeView::partition_of(std::string_view key, bool ephemeral) const {
-  if (!is_open() && !MUTANT(redis_serves_while_starting)) return kMetaPartition;
+  if (!is_open()) return kMetaPartition;
   const std::string position = partition::position_of(key);
   return map_->owner_of(ephemeral ? partition::space_start(position) : position).id;
 }
 
 bool NodeView::leads(PartitionId partition) const {
   return is_open() && sources_.partitions.leader_of(partition) == self_ &&
-         (sources_.partitions.loop_of(partition) == loop_ || MUTANT(every_loop_leads));
+         sources_.partitions.loop_of(partition) == loop_;
 }
 
 std::optional<std::string_view> NodeView::cached_page(std::string_view name,

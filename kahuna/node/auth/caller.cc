@@ -8,7 +8,6 @@
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/text/typed.h"
-#include "runtime/probe.h"
 
 namespace kahuna::node {
 namespace {
@@ -50,7 +49,7 @@ std::shared_ptr<Caller> Caller::of_user(Gate& gate, std::string_view frontend, s
 // --- waiting ---
 
 Caller::Monitor Caller::monitor(std::function<void()> review) {
-  if (!gate_.has_users() || MUTANT(waiters_keep_their_rights)) return nullptr;
+  if (!gate_.has_users()) return nullptr;
   using Function = std::function<void()>;
   auto observer = std::make_shared<Function>(
       [self = shared_from_this(), review = std::make_shared<Function>(std::move(review))] {
@@ -191,8 +190,7 @@ Result<> Caller::identify_user() {
     grants_ = {{"", Right::kAdmin}};
     return {};
   }
-  if (identified_ == directory.revision() || (identified_ && MUTANT(connection_keeps_its_rights)))
-    return {};
+  if (identified_ == directory.revision()) return {};
   user_.clear();
   grants_.clear();
   Result<std::string> found = find_user();

@@ -5,7 +5,6 @@
 #include "kahuna/access/secrets.h"
 #include "kahuna/node/auth/limit_removal.h"
 #include "runtime/level_refusal.h"
-#include "runtime/probe.h"
 
 namespace kahuna::node {
 namespace {
@@ -124,8 +123,8 @@ Error Directory::not_current() {
 }
 
 bool Directory::is_current() const {
-  if (!confirmed_) return MUTANT(users_trusted_after_a_restart);
-  return clock_.now() - *confirmed_ < kTrust || MUTANT(users_trusted_for_ever);
+  if (!confirmed_) return false;
+  return clock_.now() - *confirmed_ < kTrust;
 }
 
 bool Directory::refresh() {
@@ -194,8 +193,7 @@ void Directory::serve(Request&& request, Answered done) {
   request.command.kind = kUsersRecordRequest;
   request.own = true;
   service_.ask(std::move(request), [this, done = std::move(done)](Response&& written) mutable {
-    if (written.answer != Answer::kDone || MUTANT(users_change_answered_at_once))
-      return done(std::move(written));
+    if (written.answer != Answer::kDone) return done(std::move(written));
     propagate(std::move(written), std::move(done));
   });
 }
@@ -227,8 +225,6 @@ void Directory::propagate(Response written, Answered done) {
 }
 
 void Directory::await_revision(Revision revision, Time until, Answered done) {
-  if (revision_ >= revision && MUTANT(users_change_awaits_no_loop))
-    return done({.answer = Answer::kDone});
   if (revision_ >= revision)
     return send_changed([done = std::move(done)]() mutable { done({.answer = Answer::kDone}); });
   if (clock_.now() >= until) return done({.error = not_current()});

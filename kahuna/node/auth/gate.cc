@@ -3,7 +3,6 @@
 #include "kahuna/node/auth/caller.h"
 #include "kahuna/node/routing/service.h"
 #include "net/codec/tls_optional.h"
-#include "runtime/probe.h"
 
 namespace kahuna::node {
 namespace {
@@ -12,9 +11,8 @@ namespace {
 std::string forgery_in(const Hello& hello, const Certified& certified,
                        const std::vector<HelloMember>& members, bool is_shared) {
   if (certified.name.empty()) return "has presented no certificate";
-  if (!certified.is_node && !MUTANT(any_certificate_makes_a_node))
-    return "its certificate lacks OU=" + std::string(tls::kNodeUnit);
-  if (certified.name != hello.name && !is_shared && !MUTANT(node_name_not_compared))
+  if (!certified.is_node) return "its certificate lacks OU=" + std::string(tls::kNodeUnit);
+  if (certified.name != hello.name && !is_shared)
     return "its certificate names " + access::shown(certified.name);
   for (const HelloMember& member : members)
     if (member.node == hello.node && member.name != hello.name)

@@ -7,7 +7,6 @@
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/partition/state/steps.h"
 #include "kahuna/script/machine.h"
-#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "schemas/leases_generated.h"
@@ -78,7 +77,6 @@ Result<> on_commit(Caller& caller, const Request& request) {
     RETURN_IF_ERROR(on_positions(caller, Right::kRead, *read));
   for (const txn::Write* write : all(transaction->writes())) {
     RETURN_IF_ERROR(caller.may(Right::kWrite, view_of(write->key())));
-    if (MUTANT(only_first_write_checked)) break;
   }
   if (transaction->receipts()) RETURN_IF_ERROR(caller.may_administer("a commit with receipts"));
   if (transaction->ephemeral_reads() || transaction->ephemeral_writes())
@@ -206,8 +204,7 @@ Result<> authorize(Caller& caller, const script::Command& command, std::string n
   if (command.what == kNext) name.insert(0, partition::kSequencePrefix);
   if (command.what == kRequire) name.insert(0, partition::kLockPrefix);
   if (command.what == kBucket) name += '/';
-  const bool writes =
-      (command.writes() || command.what == kNext) && !MUTANT(script_writes_need_read_right);
+  const bool writes = command.writes() || command.what == kNext;
   const auto right = writes ? access::Right::kWrite : access::Right::kRead;
   return command.what == kBucket || command.what == kPrefix ? caller.may_all(right, name)
                                                             : caller.may(right, name);

@@ -6,7 +6,6 @@
 #include "kahuna/node/auth/rights.h"
 #include "kahuna/partition/format/lock.h"
 #include "kahuna/partition/state/kinds.h"
-#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/leases_generated.h"
 #include "schemas/tables.h"
@@ -127,8 +126,7 @@ void send_as(const std::shared_ptr<Caller>& caller, FrontendApi& service, Reques
     return deny(service, request, *responder, id, std::move(allowed.error()));
   using partition::Permission;
   const Permission permission = service.handlers().permission_of(request.kind());
-  if ((permission == Permission::kLeaseKeys || permission == Permission::kAttach) &&
-      !MUTANT(lease_keys_not_authorized)) {
+  if (permission == Permission::kLeaseKeys || permission == Permission::kAttach) {
     const auto right =
         service.handlers().writes(request.kind()) ? access::Right::kWrite : access::Right::kRead;
     if (!caller->has(right, ""))

@@ -39,7 +39,7 @@ void Merges::run(Suspend s, const partition::Descriptor& frozen) {
   partition::Command absorb{
       .kind = partition::kAbsorb, .heard = now.version, .body = std::move(content.body)};
   const Response reply = call(s, split_merge_request(std::prev(right)->id, std::move(absorb)));
-  if (!reply.ok() && !MUTANT(unfreezes_without_an_answer)) return;
+  if (!reply.ok()) return;
   if (reply.answer == Answer::kDone) return;
   SOMETIMES(merge_is_refused);
   call(s, split_merge_request(frozen.id, partition::unfreeze_command(generation)));

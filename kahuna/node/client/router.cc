@@ -122,8 +122,6 @@ void Router::attempt(uint64_t number) {
     return pending_.extract(number).mapped().done({.error = abandoned_read()});
   Request request = pending.request;
   request.again |= pending.in_doubt;
-  if (MUTANT(router_retries_with_new_id) && pending.in_doubt)
-    request.command.operation.client = random_.next();
   request.timeout = std::max(pending.deadline - host_.clock->now(), Duration::millis(1));
   pending.request.timeout = request.timeout;
   CountedPtr<Responder> responder = make_counted<Attempt>(*this, pending.charge);
@@ -187,7 +185,7 @@ void Router::on_response(uint64_t number, Response&& response) {
   }
   // A leader checks locks before it looks for an earlier attempt, which may have been applied.
   if (pending.in_doubt && !pending.request.regroups && ending_of(response) == Ending::kConflict &&
-      response.ok() && !MUTANT(lock_denies_an_earlier_attempt))
+      response.ok())
     response = {.error = {ErrorCode::kUnavailable, "a transaction has locked the key"}};
   const ErrorCode code = response.error.code;
   const bool is_misplaced = code == ErrorCode::kWrongPartition;
@@ -211,7 +209,6 @@ void Router::on_response(uint64_t number, Response&& response) {
     if (is_reborn && pending.request.command.operation.client != 0)
       response.error = {ErrorCode::kUnavailable,
                         "the request timed out before it was executed; send it again"};
-    if (pending.in_doubt && MUTANT(router_drops_a_request)) return;
     if (pending.in_doubt) response.error = as_unknown_outcome(std::move(response.error));
   }
   if (pending.charge) {

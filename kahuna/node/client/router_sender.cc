@@ -56,8 +56,7 @@ void RouterSender::ask(txn::Request request, Callback<void(Result<txn::Reply>)> 
   const bool writes = request.writes;
   const Time deadline = deadline_ + request.waits;
   Request sent = request_of(std::move(request));
-  const bool takes_numbers =
-      sent.command.kind == partition::kSequenceNext || MUTANT(script_runs_under_new_ids);
+  const bool takes_numbers = sent.command.kind == partition::kSequenceNext;
   if (writes) sent.command.operation = takes_numbers || has_own_ids_ ? own_() : operation_;
   sent.command.heard = observed_;
   if (writes && is_no_wait_) sent.age = kNoWait;

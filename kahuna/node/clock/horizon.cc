@@ -58,8 +58,7 @@ void Horizon::update() {
     next_ = latest;
     next_since_ = state->applied().index;
   }
-  if (!next_ || (hooks_.meta_flushed() < next_since_ && !MUTANT(horizon_used_before_it_is_flushed)))
-    return;
+  if (!next_ || hooks_.meta_flushed() < next_since_) return;
   SOMETIMES(horizon_moves);
   hooks_.set_horizon(next_);
   engine_->keep({.horizon = next_, .revisions = revisions_});
@@ -90,7 +89,7 @@ void Horizon::move(Timestamp now) {
   const uint64_t millis = txn::millis_of(now);
   const uint64_t before = txn::millis_of(recorded());
   if (millis < retention || millis - retention < before + retention / kSteps + 1) return;
-  const auto held = MUTANT(holds_ignored) ? kLatest : lowest_held();
+  const auto held = lowest_held();
   if (!held) return;
   const Timestamp next = std::min(txn::timestamp_of(millis - retention), *held);
   if (next <= recorded()) return;

@@ -18,7 +18,6 @@ void Oracle::issue(Timestamp above, const raft::Confirmation& confirmation, Done
 void Oracle::read(std::vector<Waiter> these, const raft::Confirmation& confirmation) {
   ++reading_;
   auto waiters = std::make_shared<std::vector<Waiter>>(std::move(these));
-  if (MUTANT(issue_not_confirmed) && revision_.value() >= 0) return take_confirmed(*waiters);
   auto accepted = partitions_.read(
       {.partition = kMetaPartition,
        .query = {.kind = partition::CommandKind::kGet, .key = std::string(kTimelineKey)},
@@ -47,7 +46,7 @@ void Oracle::on_read(const Result<ReadAnswer>& found, std::vector<Waiter>& waite
       const Timestamp recorded = record ? read_timestamp(record->value) : Timestamp();
       timeline_.begin(recorded, host_.clock->now());
       // Any timestamp of an earlier oracle may have gone to a new leader.
-      if (!MUTANT(oracle_forgets_elections)) note_election(recorded);
+      note_election(recorded);
       revision_ = revision;
     }
     return take_confirmed(waiters);
@@ -94,7 +93,6 @@ partition::Command Oracle::window_command(Timestamp end) {
 // The write needs no condition: the applied window is this node's own, and every entry between the
 // two is of its term.
 std::optional<partition::Command> Oracle::close_window() {
-  if (MUTANT(hand_over_keeps_the_window)) return std::nullopt;
   if (!recording_ && !timeline_.ends_after(wall_())) return std::nullopt;
   const auto record = meta_.read(kTimelineKey);
   if (!record || (*record ? (*record)->revision : Revision()) != revision_) return std::nullopt;
@@ -111,7 +109,7 @@ void Oracle::record_window(WallTime wall) {
   const Timestamp end = is_short ? timeline_.least_end() : timeline_.next_end();
   const auto made_for = is_short || are_windows_late() ? std::optional(wall) : std::nullopt;
   partition::Command command = window_command(end);
-  if (!MUTANT(window_without_condition)) command.conditions.if_revision = revision_;
+  command.conditions.if_revision = revision_;
   const Time late_from = host_.clock->now() + Duration::millis(txn::Timeline::kWindowMillis);
   auto accepted = meta_.propose(std::move(command), [this, end, made_for, late_from](auto reply) {
     late_windows_ = reply && host_.clock->now() >= late_from ? late_windows_ + 1 : 0;

@@ -13,7 +13,7 @@ void Timestamps::request(Done done, Time until) {
 }
 
 void Timestamps::request_after_election(Done done) {
-  enqueue({std::move(done), Time::max(), !MUTANT(election_not_reported)});
+  enqueue({std::move(done), Time::max(), true});
 }
 
 void Timestamps::enqueue(Waiter waiter) {
@@ -39,7 +39,7 @@ void Timestamps::on_proposed() {
 void Timestamps::keep_fresh() {
   refresh_timer_.start_after(kTimestampFreshness, [this] {
     const Duration pause = host_.clock->now() - freshness_->written_at.load();
-    if (pause >= keep_fresh_ || service_.view().is_closed() || MUTANT(timestamp_not_kept_fresh)) {
+    if (pause >= keep_fresh_ || service_.view().is_closed()) {
       freshness_->is_kept = false;
       return;
     }

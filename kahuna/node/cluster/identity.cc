@@ -7,7 +7,6 @@
 #include "kahuna/node/cluster/once_free.h"
 #include "kahuna/node/cluster/roster.h"
 #include "runtime/hash.h"
-#include "runtime/probe.h"
 #include "schemas/meta_generated.h"
 
 namespace kahuna::node {
@@ -93,8 +92,6 @@ Result<Roster> unpack(const meta::Roster& stored) {
 }  // namespace
 
 bool can_have_been(const Boots& boots, Boot known) {
-  if (MUTANT(boots_compared_by_number) && !boots.empty() && known.number < boots.back().number)
-    return true;
   if (boots.empty() || known.number < boots.front().number) return !boots.empty();
   return std::any_of(boots.begin(), boots.end(), [&](const Boot& b) { return is_boot(b, known); });
 }

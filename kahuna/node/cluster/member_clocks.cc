@@ -60,7 +60,6 @@ std::optional<WallTime> MemberClocks::estimate(std::span<const NodeId> members, 
 // later clock wins only if the cluster has long passed the earlier one, and is nearer to the later.
 Duration MemberClocks::break_tie(Duration lower, Duration upper, Duration passed) const {
   constexpr Duration kDelayMax = Duration::seconds(60);
-  if (MUTANT(later_of_two_clocks_wins)) return upper;
   if (passed - lower > std::max(kDelayMax, upper - passed)) return upper;
   return std::clamp(std::max(previous_.value_or(lower), passed), lower, upper);
 }

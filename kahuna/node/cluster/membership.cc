@@ -36,11 +36,11 @@ class Way {
     step.voters = voters();
     if (step.voters == is_.voters || step.voters.empty()) return std::nullopt;
     std::erase_if(step.learners, [&](ReplicaId learner) { return has(step.voters, learner); });
-    if (!majority_answers(step.voters) && !MUTANT(members_step_into_the_dead)) {
+    if (!majority_answers(step.voters)) {
       SOMETIMES(members_wait_for_a_majority);
       return std::nullopt;
     }
-    if (!enough_can_lead(step.voters) && !MUTANT(members_step_into_the_stateless)) {
+    if (!enough_can_lead(step.voters)) {
       SOMETIMES(members_wait_for_a_state);
       return std::nullopt;
     }
@@ -93,7 +93,7 @@ class Way {
     for (ReplicaId replica : wanted_.voters) {
       if (is_.votes(replica)) continue;
       const bool ready = answers(replica) && is_near(replica) && knows_it_learns(replica);
-      if (ready || MUTANT(members_promoted_unready)) list.push_back(replica);
+      if (ready) list.push_back(replica);
       somebody_comes = somebody_comes || (answers(replica) && !ready);
     }
     for (ReplicaId replica : is_.voters)
@@ -202,7 +202,7 @@ void Membership::update() {
 
 void Membership::heard(const Roster& roster) {
   if (roster_.members.empty() || roster.revision == roster_.revision) return;
-  if (roster.revision < roster_.revision && !MUTANT(roster_goes_back)) return;
+  if (roster.revision < roster_.revision) return;
   SOMETIMES(members_heard_from_a_peer);
   adopt(roster);
 }

@@ -6,7 +6,6 @@
 #include <set>
 
 #include "runtime/check.h"
-#include "runtime/probe.h"
 
 namespace kahuna::node {
 
@@ -104,7 +103,6 @@ BootCounters BootCounters::ended(NodeId owner) const {
 
 std::optional<BootCounters::Entry> BootCounters::disproves(const BootCounters& claimed,
                                                            NodeId owner) const {
-  if (MUTANT(snapshot_of_a_running_node_accepted)) return std::nullopt;
   for (const Entry& known : entries_) {
     if (known.node != owner) continue;
     for (const Entry& claim : claimed.entries_)

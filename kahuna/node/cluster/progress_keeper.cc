@@ -23,7 +23,7 @@ Result<> ProgressKeeper::open(Suspend s, const Identity& identity, std::string n
   boot_number_ = identity.boots().back().number;
   name_ = std::move(name);
   ProgressRecord record = file_.load(s);
-  if (record.is_copy && !MUTANT(refused_copy_starts_again)) return fail(earlier_copy(name_));
+  if (record.is_copy) return fail(earlier_copy(name_));
   counters_ = std::move(record.counters);
   counters_.begin(self_, identity.boots().back().nonce);
   RETURN_IF_ERROR(file_.store(s, counters_, /*is_copy=*/false));

@@ -57,7 +57,7 @@ Result<> Registry::judge(NodeId node, const std::string& name, const Boots& boot
                 "the boot record of node '" + name + "' cannot be read: " + known.error().text);
   const bool stale = (*known && !can_have_been(boots, **known)) || contradicts_log(node, boots);
   const bool has_rival = met != heard_.end() && !can_have_been(boots, met->second.back());
-  if ((!stale && !has_rival) || MUTANT(earlier_boot_accepted)) return {};
+  if (!stale && !has_rival) return {};
   SOMETIMES(earlier_boot_refused);
   if (stale) return fail(earlier_copy(name));
   // Either of the two may be the copy, so this refusal stops no node.
@@ -80,7 +80,6 @@ bool Registry::met_contradicts_record(NodeId node) const {
 }
 
 bool Registry::contradicts_log(NodeId node, const Boots& boots) const {
-  if (MUTANT(unapplied_boots_unknown)) return false;
   const std::string key = boot_key(node);
   bool contradicted = false;
   meta_.visit_unapplied([&](const raft::Entry& entry) {
@@ -166,7 +165,7 @@ Result<std::optional<partition::Command>> Registry::change_hold(std::string_view
 Result<std::optional<partition::Command>> Registry::missing_level() {
   ASSIGN_OR_RETURN(LevelRecord record, level_record());
   if (record.is_held) return std::nullopt;
-  if (is_hold_wanted(record) && !MUTANT(wanted_hold_ignored)) {
+  if (is_hold_wanted(record)) {
     SOMETIMES(level_is_held);
     record.is_held = true;
     return record.command();
@@ -177,7 +176,7 @@ Result<std::optional<partition::Command>> Registry::missing_level() {
     auto known = known_.find(node);
     return known != known_.end() && known->second >= next;
   });
-  if (members.empty() || (!all_know && !MUTANT(level_rises_for_some))) return std::nullopt;
+  if (members.empty() || !all_know) return std::nullopt;
   SOMETIMES(level_rises);
   record.level = next;
   partition::Command command = record.command();

@@ -4,7 +4,6 @@
 #include <charconv>
 
 #include "kahuna/node/api/meta.h"
-#include "runtime/probe.h"
 
 namespace kahuna::node {
 namespace {
@@ -110,8 +109,8 @@ Wanted wanted_by(const Roster& roster) {
   Wanted wanted;
   for (const RosterMember& m : roster.members) {
     if (m.state == MemberState::kRemoved) continue;
-    const bool learns = (m.state == MemberState::kLearner && !MUTANT(learners_are_promoted_unasked)) ||
-                        wanted.voters.size() == raft::kVotersMax;
+    const bool learns =
+        m.state == MemberState::kLearner || wanted.voters.size() == raft::kVotersMax;
     (learns ? wanted.learners : wanted.voters).push_back({m.node, m.incarnation});
   }
   std::sort(wanted.voters.begin(), wanted.voters.end());

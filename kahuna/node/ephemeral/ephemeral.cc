@@ -308,7 +308,7 @@ std::vector<std::string> Ephemeral::hand_over(size_t part_bytes, SemanticLevel l
   for (const std::string& space : spaces)
     batch.put(partition::make_space_row(descriptor_.id, space), {});
   batch.put(partition::make_derived_row(descriptor_.id), {});
-  if (forgotten_.is_complete() && level >= kForgottenRowLevel && !MUTANT(forgotten_names_not_left))
+  if (forgotten_.is_complete() && level >= kForgottenRowLevel)
     batch.put(kForgottenRow, forgotten_.encode());
   const uint64_t last = last_.value();
   std::string all(reinterpret_cast<const char*>(&last), sizeof last);
@@ -316,10 +316,6 @@ std::vector<std::string> Ephemeral::hand_over(size_t part_bytes, SemanticLevel l
   std::vector<std::string> parts;
   for (size_t from = 0; from < all.size(); from += part_bytes)
     parts.push_back(all.substr(from, part_bytes));
-  if (MUTANT(ephemeral_left_in_part) && parts.size() > 1) {
-    parts.resize(1);
-    parts[0].resize(sizeof last);
-  }
   return parts;
 }
 

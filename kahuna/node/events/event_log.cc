@@ -40,10 +40,6 @@ void EventLog::begin(PartitionId partition, Index applied, Timestamp version) {
   Log& log = logs_[partition];
   log.ended.reset();
   if (applied <= log.last) return;
-  if (MUTANT(events_of_a_former_state) && log.last) {
-    log.last = applied;
-    return;
-  }
   concern(watchers_of(partition), partition, log.last.next());
   // A watcher that was ahead of this replica may be behind its new state.
   for (const uint64_t id : watchers_of(partition)) {
@@ -61,8 +57,7 @@ void EventLog::begin(PartitionId partition, Index applied, Timestamp version) {
 EventLog::Log EventLog::log_of_child(const partition::Descriptor& child, PartitionId parent,
                                      Index index, Timestamp version) {
   Log log{.floor = index, .last = index, .stored = index};
-  if (!MUTANT(child_is_watched_before_its_parent))
-    log.sources.push_back({index, child, parent, index, version});
+  log.sources.push_back({index, child, parent, index, version});
   return log;
 }
 
@@ -107,8 +102,7 @@ void EventLog::add(PartitionId partition, Index entry, const partition::StateMac
     put_head_row(split->right.id,
                  log_of_child(split->right, partition, split->index, state.last_version()),
                  other_rows_);
-  if (const partition::RangeChange* merge = state.range_change();
-      merge && !merge->is_split && !MUTANT(absorbed_events_not_reported)) {
+  if (const partition::RangeChange* merge = state.range_change(); merge && !merge->is_split) {
     log.sources.push_back(
         {entry, merge->right, merge->right.id, merge->index, state.last_version()});
     if (log.sources.size() > kSourcesMax) drop_source(log);
@@ -116,10 +110,8 @@ void EventLog::add(PartitionId partition, Index entry, const partition::StateMac
   }
   for (const auto& change : state.changed()) {
     const bool same = change.revision == change.revision_before;
-    if (change.bytes == 0 || ((change.alive || MUTANT(expiry_has_no_event)) && same) ||
-        (!change.alive && !change.was_alive))
+    if (change.bytes == 0 || (change.alive && same) || (!change.alive && !change.was_alive))
       continue;
-    if (same && MUTANT(expiries_are_no_events)) continue;
     Payload key_holder;
     if (change.key.empty())
       key_holder = Payload(std::string_view(partition::key_of(change.position)));
@@ -180,8 +172,7 @@ void EventLog::concern(const Ids& watchers, PartitionId partition, Index entry) 
   for (const uint64_t id : watchers) {
     Watcher& watcher = watchers_.at(id);
     // A replica that was ahead of this one may have delivered the entry already.
-    if (!watcher.query.parts.contains(partition) ||
-        (entry <= watcher.query.positions[partition] && !MUTANT(event_sent_twice)))
+    if (!watcher.query.parts.contains(partition) || entry <= watcher.query.positions[partition])
       continue;
     watcher.since.try_emplace(partition, entry);
     due_.insert(id);
@@ -200,7 +191,7 @@ void EventLog::make_room() {
 void EventLog::trim(PartitionId partition, Log& log, size_t bytes) {
   while (!log.events.empty() && (log.bytes > bytes || log.events.front().index <= log.floor)) {
     const Event& first = log.events.front();
-    if (!MUTANT(dropped_events_not_noted)) log.floor = std::max(log.floor, first.index);
+    log.floor = std::max(log.floor, first.index);
     log.floor_version = std::max(log.floor_version, first.version);
     log.bytes -= first.bytes;
     bytes_ -= first.bytes;
@@ -381,7 +372,6 @@ void EventLog::answer(uint64_t id) {
     if (since != watcher.since.end() && !since->second) continue;  // another state has come
     position = since == watcher.since.end() ? std::max(position, logs_[partition].last)
                                             : since->second.prev();
-    if (MUTANT(watcher_skips_an_event) && since != watcher.since.end()) position = since->second;
   }
   const Found found = collect(watcher.query);
   watcher.done({.body = encode(watcher.query, found)});

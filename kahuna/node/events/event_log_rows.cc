@@ -94,7 +94,7 @@ bool EventLog::read_event_row(Log& log, std::string_view value) {
 
 void EventLog::collect_rows(PartitionId partition, engine::WriteBatch& batch) {
   const auto found = logs_.find(partition);
-  if (found == logs_.end() || MUTANT(events_are_not_stored)) return;
+  if (found == logs_.end()) return;
   Log& log = found->second;
   if (log.stored == log.last) return;
   if (!std::exchange(log.ignores_budget, false) &&

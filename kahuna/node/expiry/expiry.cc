@@ -18,7 +18,6 @@ void Expiry::add(Queue& queue, partition::Mortal mortal) {
     if (auto lease = partition::lease_at(mortal.position)) ended_.push_back(*std::move(lease));
     return;
   }
-  if (&queue == &urgent_ && MUTANT(locks_expire_behind_keys)) return;
   queue.order.insert(std::move(mortal));
   if (queue.order.size() <= 2 * kKnownMax) return;
   SOMETIMES(later_deadlines_left_to_the_engine);
@@ -28,21 +27,20 @@ void Expiry::add(Queue& queue, partition::Mortal mortal) {
 }
 
 void Expiry::changed(Index entry, const partition::StateMachine::Changed& change) {
-  if (is_named(entry) && partition::is_lock(change.position) && !MUTANT(expiry_wakes_no_waiter))
+  if (is_named(entry) && partition::is_lock(change.position))
     ended_.push_back(partition::key_of(change.position));
   if (change.alive && change.deadline > partition::kLeaseEnded)
     live_from_ = std::min(live_from_, change.deadline);
   if (change.before == change.deadline) return;
   if (change.was_alive && change.alive && partition::owner_bytes_of_page(change.position) > 0)
     ++postponed_trees_;
-  const bool was_known = change.before && change.before <= all_.known.deadline;
   if (change.before) {
     const partition::Mortal former{change.before, std::string(change.position)};
     all_.order.erase(former);
     urgent_.order.erase(former);
     held_.erase(former);
   }
-  if (!change.deadline || (was_known && MUTANT(moved_deadline_not_scheduled))) return;
+  if (!change.deadline) return;
   partition::Mortal mortal{change.deadline, std::string(change.position)};
   if (change.alive && change.deadline > partition::kLeaseEnded &&
       partition::is_lock_or_lease(change.position))
@@ -102,10 +100,7 @@ Result<> Expiry::load(Queue& queue, partition::DeadlineSet set, partition::State
   is_partial_ |= !state.has_all_deadlines();
   queue.known = next.size() >= kKnownMax ? *std::max_element(next.begin(), next.end())
                                          : partition::Mortal{kAll, {}};
-  for (partition::Mortal& mortal : next)
-    if (mortal.deadline != partition::kLeaseEnded ||
-        !MUTANT(ended_leases_forgotten_by_the_next_leader))
-      add(queue, std::move(mortal));
+  for (partition::Mortal& mortal : next) add(queue, std::move(mortal));
   return {};
 }
 
@@ -124,7 +119,7 @@ partition::Command Expiry::name(LogTime now, Timestamp horizon, size_t keys_max,
   const auto take_due = [&](Queue& queue, Queue& other, size_t most) {
     size_t taken = 0;
     for (; !queue.order.empty() && taken < most && bytes < kNamedBytesMax; ++taken) {
-      if (queue.next() >= now && !MUTANT(keys_expire_early)) break;
+      if (queue.next() >= now) break;
       auto first = queue.order.extract(queue.order.begin());
       other.order.erase(first.value());
       if (is_held && held_.size() < kHeldMax &&

@@ -36,7 +36,7 @@ class Expiry {
   // This node starts or stops leading the partition.
   void begin() {
     end();
-    is_active_ = !MUTANT(next_leader_forgets_deadlines);
+    is_active_ = true;
   }
   void end() {
     all_ = urgent_ = {};

@@ -23,7 +23,6 @@ Result<> add_groups(Groups& groups, const Shard::Start& start, size_t loop,
   groups.set_founders(founders);
   for (const auto& [id, descriptor] : known) {
     if (start.layout.loop_of(id) != loop) continue;
-    if (descriptor.generation == 0 && MUTANT(journal_of_a_child_dropped)) continue;
     RETURN_IF_ERROR(groups.lifecycle().add(descriptor, start.alone, start.promise, std::move(recovered[id])));
   }
   recovered.clear();

@@ -124,9 +124,7 @@ void Shard::mark_due_keys(const ReadRequest& request, ReadAnswer& answer, const 
   SOMETIMES(snapshot_shows_a_due_key);
   // A released client ignores the mark. This makes it validate the read, which the expiry then fails.
   answer.uncertain = true;
-  if (free.empty() || request.query.kind == partition::kListPart ||
-      MUTANT(read_key_expires_behind_others))
-    return;
+  if (free.empty() || request.query.kind == partition::kListPart) return;
   (void)propose(request.partition,
                 {.kind = partition::kExpire, .body = expiry_of_keys(std::move(free))},
                 [](const Result<partition::Reply>&) {});

@@ -4,7 +4,6 @@
 #include "kahuna/node/loops/shard.h"
 #include "kahuna/node/scripting/turn/script_turn.h"
 #include "kahuna/partition/state/due_keys.h"
-#include "runtime/probe.h"
 
 namespace kahuna::node {
 
@@ -32,7 +31,7 @@ raft::Confirmation Shard::confirmation(PartitionId partition) const {
     const auto found = leaders_.find(partition);
     if (found == leaders_.end() || !found->second.change.followed_term) return {};
     const Term term(found->second.change.followed_term->load());
-    if (!term || MUTANT(other_loops_confirm_nothing)) return {};
+    if (!term) return {};
     return {found->second.change.self, partition, term};
   }
   const raft::Replica* replica = groups_ ? groups_->replica(partition) : nullptr;
@@ -41,7 +40,7 @@ raft::Confirmation Shard::confirmation(PartitionId partition) const {
 
 Result<> Shard::propose(PartitionId partition, partition::Command&& command, Written&& done) {
   // Timestamps cause writes to meta, which must not cause further timestamps.
-  if (partition != kMetaPartition || MUTANT(meta_keeps_itself_awake)) links_.time->on_proposed();
+  if (partition != kMetaPartition) links_.time->on_proposed();
   if (partition::takes_time(command))
     return propose_with_time(partition, std::move(command), std::move(done));
   const Token token = writes_.add(std::move(done));
@@ -123,8 +122,7 @@ void Shard::on_read(Token token, Result<> granted) {
   ReadRequest& request = **reading_[static_cast<uint32_t>(token)];
   const partition::Kind& kind = partition::properties_of(request.query.kind);
   if (granted && reader->admit) granted = reader->admit();
-  if (granted && groups_->state(request.partition)->is_frozen() && !kind.serves_frozen &&
-      !MUTANT(frozen_partition_reads))
+  if (granted && groups_->state(request.partition)->is_frozen() && !kind.serves_frozen)
     granted = fail(being_merged());
   if (granted && kind.needs_flush)
     granted = groups_->splits().flush_before_merge(request.partition);

@@ -143,7 +143,7 @@ Result<> Shards::start(Suspend suspend, Shard::Start start, engine::Engine& engi
     start.writer = engine.writer();
     CHECK(start.writer != nullptr);
     engine_queue_ = std::make_unique<EngineQueue>(engine, [this, &engine] {
-      const Marks& marks = MUTANT(unflushed_marks_told) ? engine.applied() : engine.flushed();
+      const Marks& marks = engine.flushed();
       for (size_t loop = 1; loop < loops(); ++loop) to(loop).flushed = marks;
       near_->groups()->on_flushed();
     });

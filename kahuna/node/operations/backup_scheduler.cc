@@ -38,8 +38,7 @@ void BackupScheduler::update() {
 
 bool BackupScheduler::is_due() const {
   if (schedule_.is_paused) return false;
-  if (!state_.runner.empty())
-    return host_.clock->now() - state_seen_ >= kTakeOver || MUTANT(backup_ignores_the_claim);
+  if (!state_.runner.empty()) return host_.clock->now() - state_seen_ >= kTakeOver;
   // A time that lies far ahead comes from a wrong clock.
   const auto is_within = [now = wall_ms()](int64_t at, int64_t ms) {
     return now - ms < at && at < now + ms;
@@ -49,7 +48,6 @@ bool BackupScheduler::is_due() const {
   if (!state_.error.empty())
     return state().error.empty() ||
            !is_within(state_.failed_ms, std::min(every_ms, kBackupRetryMs));
-  if (!state_.warning.empty() && MUTANT(refused_deletion_repeats_the_backup)) return true;
   return state_.target != schedule_.target || !is_within(state_.began_ms, every_ms);
 }
 

@@ -69,7 +69,7 @@ EvictionPlanner::Plan take_victims(std::vector<MergedOffers>& caches) {
   std::set<std::string_view> taken;
   for (MergedOffers& cache : caches) {
     for (const auto& [victim, page, rank] : cache.offered) {
-      if (cache.live_bytes < cache.quota->limit() && !MUTANT(eviction_takes_all_offers)) break;
+      if (cache.live_bytes < cache.quota->limit()) break;
       if (rank > cache.next_rank) break;
       if (!taken.insert(victim->position).second) continue;
       std::vector<partition::Victim>& victims = plan.victims[{cache.index, page}];

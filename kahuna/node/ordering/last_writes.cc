@@ -8,7 +8,6 @@
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/partition/state/kinds.h"
 #include "runtime/hash.h"
-#include "runtime/probe.h"
 
 namespace kahuna::node {
 
@@ -36,7 +35,6 @@ Index LastWrites::of(std::string_view key) const {
 }
 
 Index LastWrites::before(const partition::Query& query, Index last) const {
-  if (MUTANT(snapshot_waits_for_no_write)) return {};
   if (partition::properties_of(query.kind).reads_one_key) return std::min(of(query.key), last);
   if (query.kind != partition::kTxnCheck) return last;
   const std::optional<std::vector<std::string>> keys = partition::keys_checked(query);

@@ -6,7 +6,6 @@
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/check.h"
-#include "runtime/probe.h"
 
 namespace kahuna::node {
 
@@ -30,8 +29,7 @@ UniqueVersions::Keys UniqueVersions::keys_of(const partition::Command& command) 
 Timestamp UniqueVersions::next(const Keys& keys, Timestamp last, Timestamp known) const {
   const Timestamp least(std::max(last, known).value() | 1U);
   // Any key may have a version that this object has not drawn.
-  const bool is_taken = least == last && (last == version_ ? keys & written_ : keys).any() &&
-                        !MUTANT(shown_version_is_given_again);
+  const bool is_taken = least == last && (last == version_ ? keys & written_ : keys).any();
   const uint64_t block = partition::block_start(least).value();
   const uint64_t offset = least.value() - block + (is_taken ? 2 : 0);
   if (offset <= partition::kLastUniqueOffset) return Timestamp(block + offset);

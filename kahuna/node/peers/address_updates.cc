@@ -8,7 +8,7 @@ namespace kahuna::node {
 
 void AddressUpdates::note_address(const Hello& hello, const Dialer* dialer) {
   const auto announced = parse_address(hello.address);
-  if (!announced || MUTANT(moved_members_stay_where_they_were)) return;
+  if (!announced) return;
   const uint64_t boot = hello.boots.back().number;
   // Only an accepted boot can be revoked with its address (README.md, CPY4).
   if (context_.registry.met(hello.node).number != boot) return;
@@ -20,7 +20,7 @@ void AddressUpdates::note_address(const Hello& hello, const Dialer* dialer) {
 }
 
 void AddressUpdates::take_moved(const wire::PeerBatch& batch) {
-  if (!batch.moved() || MUTANT(moved_members_notify_peers_only)) return;
+  if (!batch.moved()) return;
   for (const wire::Member* m : *batch.moved()) {
     const auto address = parse_address(m->address() ? m->address()->string_view() : "");
     if (!address) continue;

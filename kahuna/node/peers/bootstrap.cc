@@ -27,7 +27,7 @@ void Bootstrap::begin_founding() {
 void Bootstrap::consider_founding() {
   if (context_.is_founded() || founding_now_ || context_.options.joins || context_.options.cluster)
     return;
-  if (cluster_exists_ && !MUTANT(first_founder_founds_again)) return;
+  if (cluster_exists_) return;
   if (context_.options.founders.front().name != context_.options.name) return;
   Founding founding;
   founding.level = context_.options.limits.level_max;
@@ -37,7 +37,6 @@ void Bootstrap::consider_founding() {
     if (f.name != context_.options.name) {
       auto it =
           std::ranges::find_if(dialers_.all(), [&](const auto& d) { return d->name() == f.name; });
-      if (!(*it)->up() && MUTANT(founds_without_the_others)) continue;
       if (!(*it)->up()) return;
       node = (*it)->node;
       const Address* received = whereabouts_.advertised(node);
@@ -78,7 +77,7 @@ void Bootstrap::founded() {
   joiner_.reset();
   // A non-member that connected before the founding must connect again, and is then refused.
   context_.arrivals.close_nodes([this](NodeId node) {
-    const bool stranger = !members_.member(node) && !MUTANT(early_strangers_stay);
+    const bool stranger = !members_.member(node);
     if (stranger) SOMETIMES(stranger_connects_before_founding);
     return stranger;
   });
@@ -136,8 +135,7 @@ void Bootstrap::begin_joining() {
 void Bootstrap::join_existing_cluster(const Hello& refusal) {
   cluster_exists_ = true;
   if (joiner_ || founding_now_) return;
-  if (std::ranges::count(refusal.members, context_.options.name, &HelloMember::name) > 0 ||
-      MUTANT(lost_founder_stays_out))
+  if (std::ranges::count(refusal.members, context_.options.name, &HelloMember::name) > 0)
     return context_.hooks.stop(lost_directory(ErrorCode::kRemoved, context_.options.name));
   SOMETIMES(founder_joins_as_a_new_member);
   std::vector<Address> others;

@@ -19,7 +19,7 @@ Result<> CopyGuard::check_own_directory(Suspend s, const Validator& validate_cer
   RETURN_IF_ERROR(progress_.open(s, *context_.identity, context_.options.name));
   const RosterMember* self = members_.member(context_.self());
   // The copy of a cluster of one node is a cluster of its own.
-  if (!self || members_.present().size() < 2 || MUTANT(old_address_not_asked)) return {};
+  if (!self || members_.present().size() < 2) return {};
   const Address old = self->address;
   if (old == members_.advertised() || is_nowhere(old)) return {};
   const auto there =
@@ -62,7 +62,6 @@ void CopyGuard::take_progress(std::string_view encoded) {
 
 // CPY4. A connection may be on the stack.
 void CopyGuard::revoke_copies(const BootCounters& evidence) {
-  if (MUTANT(accepted_clone_stays)) return;
   std::erase_if(ended_boots_, [&](const auto& each) {
     const NodeId node = each.first;
     const auto proof = evidence.disproves(each.second, node);
@@ -117,8 +116,7 @@ bool CopyGuard::is_from_a_forgotten_boot(const Hello& hello) const {
 // CPY2 and CPY3. `finder` has received `hello` as its answer, or is null.
 Result<> CopyGuard::await_earlier_boot(const Hello& hello, const Dialer* finder) {
   const uint64_t boot = hello.boots.back().nonce;
-  if (!context_.is_founded() || !hello.founded || context_.registry.met(hello.node).nonce == boot ||
-      MUTANT(later_boot_wins))
+  if (!context_.is_founded() || !hello.founded || context_.registry.met(hello.node).nonce == boot)
     return {};
   const auto wait = [&] {
     return fail(ErrorCode::kInUse, "node '" + context_.options.name +

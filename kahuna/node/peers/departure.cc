@@ -33,7 +33,7 @@ void Departure::heard(Word word) {
     covered_ = next.end;
     generation_ = next.next_generation;
   }
-  if (!is_all && !MUTANT(departs_at_the_first_word)) return;
+  if (!is_all) return;
   ended_ = true;
   timer_.cancel();
   SOMETIMES(node_has_left);

@@ -51,11 +51,9 @@ std::vector<NodeStatus::Peer> Dialers::status() const {
   std::vector<NodeStatus::Peer> all;
   for (const auto& d : dialers_) {
     // A removed member is dialed for a while, and its successor may have its name.
-    if (!MUTANT(replaced_peer_is_listed_twice)) {
-      const RosterMember* its = d->member ? members_.member(d->member) : nullptr;
-      if (its && its->state == MemberState::kRemoved && !d->up()) continue;
-      std::erase_if(all, [&](const NodeStatus::Peer& older) { return older.name == d->name(); });
-    }
+    const RosterMember* its = d->member ? members_.member(d->member) : nullptr;
+    if (its && its->state == MemberState::kRemoved && !d->up()) continue;
+    std::erase_if(all, [&](const NodeStatus::Peer& older) { return older.name == d->name(); });
     all.push_back({d->name(), d->address(), d->up(), d->round_trips(), d->up() ? d->relay() : ""});
   }
   return all;
@@ -64,7 +62,7 @@ std::vector<NodeStatus::Peer> Dialers::status() const {
 std::vector<NodeId> Dialers::serving() const {
   const auto is_connected = [this](NodeId node) {
     const Dialer* dialer = of(node);
-    return dialer && dialer->requests->up() && !MUTANT(removed_member_gets_no_notices);
+    return dialer && dialer->requests->up();
   };
   std::vector<NodeId> nodes;
   for (const RosterMember& m : members_.roster().members)
@@ -78,8 +76,7 @@ std::vector<NodeId> Dialers::possible_voters() const {
   const bool lingers = context_.host.clock->now() < lingers_until_;
   for (const RosterMember& m : members_.roster().members) {
     const bool serves =
-        m.state != MemberState::kRemoved ||
-        ((lingers || context_.arrivals.has_node(m.node)) && !MUTANT(level_forgets_leavers));
+        m.state != MemberState::kRemoved || lingers || context_.arrivals.has_node(m.node);
     if (serves) nodes.push_back(m.node);
   }
   return nodes;
@@ -88,7 +85,6 @@ std::vector<NodeId> Dialers::possible_voters() const {
 bool Dialers::is_dialed(const RosterMember& member) const {
   if (member.node == context_.self()) return false;
   if (member.state != MemberState::kRemoved) return true;
-  if (MUTANT(removed_are_not_dialed)) return false;
   // Another member may have its address now, and must not get two connections from this node.
   for (const RosterMember& other : members_.roster().members)
     if (other.state != MemberState::kRemoved &&

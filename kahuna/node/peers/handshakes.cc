@@ -102,9 +102,7 @@ Result<> PeerHandshakes::admit_from(const Hello& hello, const Dialer* dialer) {
 }
 
 bool PeerHandshakes::has_newer_members(const Hello& hello) const {
-  if (!context_.shards.started() || hello.role != wire::Role::Node ||
-      MUTANT(strangers_bring_no_news))
-    return false;
+  if (!context_.shards.started() || hello.role != wire::Role::Node) return false;
   return hello.cluster == context_.identity->founding()->cluster &&
          !parts_.members.member(hello.node) && hello.roster_revision > roster().revision;
 }
@@ -171,7 +169,7 @@ Result<> PeerHandshakes::on_greeted(Dialer& dialer, const Hello& hello) {
   context_.soon([this, name = dialer.name(), founded = hello.founded] {
     for (auto& d : parts_.dialers.all()) {
       if (d->name() != name || !d->up()) continue;
-      if (!founded && !MUTANT(founding_offered_once)) parts_.bootstrap.offer_founding(*d);
+      if (!founded) parts_.bootstrap.offer_founding(*d);
       if (founded) parts_.updates.send_member_list(*d);
       parts_.addresses.send_moved(*d);
     }

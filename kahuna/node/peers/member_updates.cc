@@ -86,7 +86,6 @@ void MemberUpdates::send_member_list(Dialer& dialer) {
 }
 
 void MemberUpdates::resend_member_list() {
-  if (MUTANT(member_list_sent_once)) return;
   for (auto& dialer : dialers_.all()) {
     if (dialer->up() && dialer->roster < members_.roster().revision) SOMETIMES(member_list_resent);
     send_member_list(*dialer);
@@ -105,7 +104,7 @@ void MemberUpdates::on_member_list(NodeId from, const Roster& received) {
 // A member list is a copy of committed state, so any node may bring it. A stranger's other messages are ignored until
 // it reconnects as a member.
 bool MemberUpdates::take_from_stranger(const wire::PeerBatch& batch) {
-  const bool known = members_.member(NodeId(batch.from())) && !MUTANT(strangers_stay_strangers);
+  const bool known = members_.member(NodeId(batch.from()));
   if (known && !batch.roster()) SOMETIMES(stranger_is_a_member_by_now);
   if (!batch.roster()) return !known;
   const auto received = decode_roster(as_bytes(view_of(batch.roster())));

@@ -1,7 +1,6 @@
 #include "kahuna/node/peers/peer_health.h"
 
 #include "kahuna/txn/timeline.h"
-#include "runtime/probe.h"
 
 namespace kahuna::node {
 namespace {
@@ -17,7 +16,6 @@ void PeerHealth::set_ready(bool is_ready) {
 
 void PeerHealth::send_health() {
   update_wall();
-  if (MUTANT(clocks_compared_only_at_handshakes)) return;
   for (const auto& dialer : dialers_.all()) {
     if (!dialer->up()) continue;
     dialer->outbox.set_wall(context_.host.clock->wall());
@@ -47,7 +45,7 @@ void PeerHealth::observe_clock(NodeId node, WallTime wall) {
 
 WallTime PeerHealth::update_wall() {
   const WallTime own = context_.host.clock->wall();
-  if (!context_.identity || MUTANT(own_clock_is_trusted)) return own;
+  if (!context_.identity) return own;
   const Time now = context_.host.clock->now();
   clocks_.observe(context_.self(), own, now);
   const auto version_ms =

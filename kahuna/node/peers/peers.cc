@@ -109,8 +109,7 @@ Result<> Peers::forward(NodeId node, Token token, const Request& request) {
   if (!dialer || FAULT_POINT(forwarding_is_refused))
     return fail(ErrorCode::kUnavailable,
                 "the partition's leader is a node that this one is not connected to");
-  Dialer& used = MUTANT(requests_among_replicas) ? *dialer : *dialer->requests;
-  return used.send(codec::FrameKind::kRequest,
+  return dialer->requests->send(codec::FrameKind::kRequest,
                    encode(request, token, context_.service.view().watermark(), builder_));
 }
 

@@ -55,7 +55,6 @@ void Applier::apply_deferred() {
 void Applier::apply(Group& group, std::vector<raft::Entry>& entries) {
   size_t next = 0;
   if (own(group).waiting.empty() && !own(group).is_fetching) {
-    if (MUTANT(apply_out_of_order) && entries.size() >= 2) std::swap(entries[0], entries[1]);
     for (size_t ready = 0; next < entries.size() && listener_.has_room(); ++next) {
       if (next == ready) ready += prefetch(group, std::span(entries).subspan(next));
       if (next == ready) break;
@@ -90,7 +89,7 @@ size_t Applier::prefetch(Group& group, std::span<const raft::Entry> entries) {
       },
       [this, &group] {
         own(group).is_fetching = false;
-        apply_stalled_ = !MUTANT(fetched_entries_forgotten);
+        apply_stalled_ = true;
         if (!groups_.stopped()) listener_.on_keys_fetched();
       });
   if (own(group).is_fetching) SOMETIMES(apply_waits_for_its_keys);
@@ -98,8 +97,8 @@ size_t Applier::prefetch(Group& group, std::span<const raft::Entry> entries) {
 }
 
 bool Applier::apply_one(Group& group, const raft::Entry& entry) {
-  if (!MUTANT(apply_out_of_order)) CHECK_EQ(entry.index, group.applied().next());
-  if (!MUTANT(stateless_applies)) CHECK(!group.install);  // G6
+  CHECK_EQ(entry.index, group.applied().next());
+  CHECK(!group.install);  // G6
   const Before before{group.state.unsaved_entries(), group.state.unsaved_bytes(),
                       group.state.descriptor().generation, group.state.is_frozen()};
   const auto reply = group.state.apply(entry);

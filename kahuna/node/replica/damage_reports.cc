@@ -88,8 +88,7 @@ void DamageReports::look_at(Group& group) {
     return own(group).stopped_since.reset();
   const Time now = host_.clock->now();
   if (!own(group).stopped_since) own(group).stopped_since = now;
-  if (now - *own(group).stopped_since < options_.raft.election_timeout_max * kStoppedTimeouts ||
-      MUTANT(lost_majority_unreported))
+  if (now - *own(group).stopped_since < options_.raft.election_timeout_max * kStoppedTimeouts)
     return;
   own(group).is_stop_reported = true;
   std::string text = "partition " + std::to_string(group.id.value()) + ": ";

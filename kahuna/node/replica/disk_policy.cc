@@ -40,8 +40,7 @@ void DiskPolicy::report_stall() {
                         ? stalls_.describe(DiskOperation::kLogWrite, DiskStall::Level::kStalled)
                         : stalls_.stall();
   const DiskStall::Level before = std::exchange(loop_stall_, stall.level);
-  if (before != stall.level && !MUTANT(hung_disk_goes_unnoticed))
-    groups_.publish(DiskStalled{before, std::move(stall)});
+  if (before != stall.level) groups_.publish(DiskStalled{before, std::move(stall)});
 }
 
 bool DiskPolicy::answers(const Group& group, ReplicaId voter) const {
@@ -106,7 +105,7 @@ Result<> DiskPolicy::check_room(Group& group, const partition::Command& command,
             "' is full, and its reserve is used up; enlarge the disk, or remove other files");
   }
   if (group.id == kMetaPartition || !lacks_room(group)) return {};
-  if (!partition::adds_data(command) && !MUTANT(full_disks_refuse_deletions)) {
+  if (!partition::adds_data(command)) {
     SOMETIMES(entry_uses_the_disk_reserve);
     return {};
   }

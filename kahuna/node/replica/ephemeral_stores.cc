@@ -42,8 +42,7 @@ void EphemeralStores::serve(ReadRequest request, Callback<void(Result<ReadAnswer
   if (!own(*group).store && group->replica.transferring())
     return done(fail(ErrorCode::kUnavailable, "leadership of this partition is being handed over"));
   // A transaction's read is not confirmed, so it can arrive before the logged store is applied.
-  if (!own(*group).store && group->state.applied().term != group->replica.term() &&
-      !MUTANT(ephemeral_store_begins_too_early))
+  if (!own(*group).store && group->state.applied().term != group->replica.term())
     return done(fail(ErrorCode::kUnavailable, "the partition's new leader is applying its log"));
   if (own(*group).requests.size() >= kWaitingMax)
     return done(fail(ErrorCode::kOverloaded, "too many requests wait for the partition's leader"));
@@ -159,11 +158,9 @@ void EphemeralStores::on_applied(Group& group, Index applied) {
   const std::vector<std::string> parts = group.state.take_ephemeral();
   if (!own(group).store) {
     SOMETIMES(ephemeral_store_begins);
-    const uint64_t losses =
-        MUTANT(ephemeral_losses_not_counted) ? 0 : group.state.ephemeral_losses();
     own(group).store = std::make_unique<Ephemeral>(
         host_, memory_, partition::whole_spaces(group.state.descriptor()), groups_.level_of(group),
-        losses, parts, [this, &group] { return groups_.log_time(group); },
+        group.state.ephemeral_losses(), parts, [this, &group] { return groups_.log_time(group); },
         [this](const std::string& lock) {
           groups_.publish(LockExpired{lock, /*ephemeral=*/true});
         });
@@ -183,7 +180,6 @@ void EphemeralStores::close(Group& group, const Error& error) {
   if (!group.leadership) return;
   if (own(group).store) SOMETIMES(ephemeral_store_ends);
   if (own(group).store) own(group).begins_outdated = group.replica.status().last.index;
-  if (MUTANT(ephemeral_store_outlives_its_term)) outlived_[group.id].swap(own(group).store);
   own(group).store.reset();
   own(group).begins.reset();
   if (auto leaving = std::exchange(own(group).transfer, {}); leaving && leaving->then)
@@ -193,7 +189,7 @@ void EphemeralStores::close(Group& group, const Error& error) {
 }
 
 void EphemeralStores::on_new_range(Group& group) {
-  if (!group.leadership || !own(group).store || MUTANT(ephemeral_store_keeps_its_range)) return;
+  if (!group.leadership || !own(group).store) return;
   own(group).store.reset();
   if (auto left = std::exchange(own(group).transfer, {}); left && left->then)
     host_.scheduler->post(groups_.guard(std::move(left->then)));
@@ -268,8 +264,6 @@ void EphemeralStores::resume_if_still_leader(Group& group) {
 
 // Only the present replicas hold the logged store, so the leader loads it before the members change.
 void EphemeralStores::take_over_if_logged(Group& group) {
-  if (MUTANT(ephemeral_store_outlives_its_term) && !own(group).store)
-    outlived_[group.id].swap(own(group).store);
   if (group.state.has_whole_ephemeral() && !own(group).store && !own(group).begins &&
       !group.leadership->split_or_merge && group.replica.can_serve() &&
       !group.replica.transferring())

@@ -57,7 +57,6 @@ class EphemeralStores {
   Alarm limit_alarm_{*host_.clock, [this] { update_limit(); }};
   Time limit_expires_;
   Alarm intents_alarm_{*host_.clock, [this] { report_old_intents(); }};
-  std::map<PartitionId, std::unique_ptr<Ephemeral>> outlived_;  // for a planted bug
 };
 
 }  // namespace kahuna::node

@@ -85,7 +85,7 @@ bool GroupTimers::defer_campaign(Group& group, Time now, size_t& begun) {
 }
 
 void GroupTimers::arm_quiet_probe() {
-  if (probe_timer_.is_pending() || MUTANT(quiet_leader_never_probed)) return;
+  if (probe_timer_.is_pending()) return;
   probe_timer_.start_after(options_.quiet_probe_interval, [this] { probe_quiet(); });
 }
 

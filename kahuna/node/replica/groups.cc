@@ -121,8 +121,7 @@ std::vector<ReplicaStatus> Groups::statuses() const {
                                     [this](ReplicaId voter) { return voter.node != self_; })});
     // A change is reported as complete only once it is committed. Until then the loss of this node
     // can take the others back to the joint configuration, which needs the old majority.
-    if (!group->replica.settled() && !group->replica.configuration().joint() && !group->install &&
-        !MUTANT(uncommitted_members_reported))
+    if (!group->replica.settled() && !group->replica.configuration().joint() && !group->install)
       statuses.back().raft.configuration =
           std::make_shared<raft::Configuration>(placements_.configuration_of(group->state, false));
   }

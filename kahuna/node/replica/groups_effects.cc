@@ -3,7 +3,6 @@
 #include "kahuna/node/cluster/partition_map.h"
 #include "kahuna/node/replica/groups.h"
 #include "kahuna/partition/format/hidden_keys.h"
-#include "runtime/probe.h"
 
 namespace kahuna::node {
 
@@ -103,7 +102,7 @@ void Groups::on_batch_saved() {
   installer_.installs_saved();
   streams_.saved();
   saver_.consider_save();  // makes room for stalled entries
-  if (!MUTANT(stalled_entries_forgotten)) apply_stalled();
+  apply_stalled();
   if (!groups_.stopped()) saver_.consider_save();
 }
 
@@ -129,7 +128,7 @@ void Groups::retry_soon() {
   retry_timer_.start_after(kStallRetry, [this] {
     log_.retry_refused();
     if (!groups_.stopped()) saver_.retry_refused();
-    if (has_room() && !MUTANT(stalled_entries_forgotten)) apply_stalled();
+    if (has_room()) apply_stalled();
     if (!groups_.stopped()) saver_.consider_save();
   });
 }

@@ -62,7 +62,7 @@ Result<> LeaderTransfer::check_limits(PartitionId id, const TransferLimits& limi
 // DSK1. A stalled disk would never end a split or a transfer of the store, so these do not delay it.
 void LeaderTransfer::leave_bad_disk(Group& group) {
   const DiskHealth health = disk_policy_.health();
-  if (group.replica.transferring() || MUTANT(bad_disk_keeps_its_leaders)) return;
+  if (group.replica.transferring()) return;
   if (!health.is_full && options_.slow_disk.after == Duration()) return;
   const Time now = host_.clock->now();
   if (next_attempt_.empty() && !health.is_full) {
@@ -96,8 +96,7 @@ void LeaderTransfer::leave_slow_disk(Group& group) {
   // Among equally slow disks, a single wait can exceed SlowDiskOptions::after.
   if (now - *since + options_.raft.election_timeout_max / 2 < group.replica.tolerated_lag()) return;
   const bool is_slow = slow_disk_.is_slow(*since, now) && slow_disk_.may_give_away(group.id, now);
-  const bool has_store = group.leadership->ephemeral->store && !group.leadership->split_or_merge &&
-                         !MUTANT(slow_disk_loses_ephemeral_keys);
+  const bool has_store = group.leadership->ephemeral->store && !group.leadership->split_or_merge;
   // After a whole election timeout the replica steps down, and that would lose the ephemeral store.
   if (!is_slow && !(has_store && now - *since > options_.raft.election_timeout_max / 2)) return;
   const auto target = group.replica.quicker_successor(now);
@@ -161,7 +160,7 @@ void LeaderTransfer::prepare_hand_over(Group& group) {
         close && !proposer_.propose(group, *std::move(close), groups_.next_own_token()))
       SOMETIMES(hand_over_leaves_the_window_open);
   if (group.state.level() > kFirstSemanticLevel &&
-      group.leadership->deadlines->expiry.has_deadlines() && !MUTANT(hand_over_without_a_stamp))
+      group.leadership->deadlines->expiry.has_deadlines())
     proposer_.stamp(group);
   const Index last = group.replica.status().last.index;
   if (groups_.is_retired() && last > before) last_entries_.emplace_back(&group, last);

@@ -82,8 +82,6 @@ std::optional<raft::Entry> LogWriter::held(PartitionId id, Index index) const {
   // While the journal refuses appends, it may hold entries that the replica has replaced.
   if (groups_.stopped() || !group || !group->log->refused.empty()) return std::nullopt;
   auto entry = group->replica.durable_entry(index);
-  if (entry && MUTANT(scrub_copies_positions_only))
-    entry->kind = raft::EntryKind::kBase, entry->payload = Payload();
   return entry;
 }
 
@@ -125,7 +123,7 @@ void LogWriter::release_flushed(bool is_short_of_room) {
     return std::min<uint64_t>(options_.log_keep_bytes,
                               uint64_t(part * double(group.replica.log_bytes())));
   };
-  const auto& marks = MUTANT(log_released_unflushed) ? engine_.applied() : engine_.flushed();
+  const auto& marks = engine_.flushed();
   for (auto& group : groups_) {
     auto mark = marks.find(group->id);
     if (mark == marks.end()) continue;
@@ -141,9 +139,7 @@ void LogWriter::release_flushed(bool is_short_of_room) {
     Index upto = std::min(mark->second.index,
                           std::max(own(*group).trim, releasable(*group, keep_of(*group))));
     if (upto <= own(*group).released || upto <= raft::kFoundingBase.index) continue;
-    if (MUTANT(log_never_released)) continue;
-    if (!MUTANT(log_released_unflushed))
-      CHECK_LE(upto, engine_.flushed().at(group->id).index);  // G5
+    CHECK_LE(upto, engine_.flushed().at(group->id).index);  // G5
     own(*group).released = upto;
     journal_.release(group->id, upto.prev());  // the entry at `upto` stays: the base needs its term
     if (upto > own(*group).trim) SOMETIMES(log_compacted_beyond_the_slowest);

@@ -194,7 +194,7 @@ void Maintenance::propose_expiry(Group& group, size_t keys_max) {
   }
   // The leader reloads its deadlines, since the command has taken some.
   SOMETIMES(expiry_refused);
-  if (!MUTANT(refused_expiry_forgotten)) own(group).expiry.begin();
+  own(group).expiry.begin();
   own(group).expires_at = host_.clock->now() + kExpiryRetry;
 }
 
@@ -209,8 +209,7 @@ Time Maintenance::next_stamp_at(Group& group) {
 
 Time Maintenance::next_stamp_for_deadlines(Group& group) {
   const auto deadline = own(group).expiry.first_live_deadline();
-  if (!deadline || group.state.level() <= kFirstSemanticLevel || MUTANT(idle_leader_never_stamps))
-    return Time::max();
+  if (!deadline || group.state.level() <= kFirstSemanticLevel) return Time::max();
   const uint64_t now = groups_.log_time(group).value();
   const uint64_t last = group.leadership->proposals->last_stamp.value();
   const uint64_t left = deadline->value() - std::min(last, deadline->value());
@@ -262,8 +261,7 @@ void Maintenance::work() {
     if (!group->state.is_derived() && (std::exchange(has_derived, true) || !derive(*group)))
       work_soon();
     if (!group->leadership) continue;
-    if (own(*group).expiry.is_partial() && group->state.has_all_deadlines() &&
-        !MUTANT(walked_deadlines_not_loaded))
+    if (own(*group).expiry.is_partial() && group->state.has_all_deadlines())
       own(*group).expiry.begin();
     if (!own(*group).expiry.loads() || groups_.stopped() || is_fetching_) continue;
     if (!load_deadlines(*group) || ++loaded == kGroupsPerStep) return work_soon();

@@ -48,11 +48,6 @@ Result<> allows(SemanticLevel level, const partition::Command& command) {
                             "' yet: it will once all of its members run a version that does"));
 }
 
-bool has_conditions(const partition::Command& command) {
-  const partition::Conditions& c = command.conditions;
-  return c.if_exists || c.if_absent || c.if_value || c.if_revision;
-}
-
 // A refusal of these commands would lose the ephemeral store.
 bool is_urgent(const Group& group, const partition::Command& command) {
   return command.kind == partition::kEphemeralPart ||
@@ -69,8 +64,6 @@ Result<> Proposer::admit(Group& group, const partition::Command& command) {
 
 Result<> Proposer::propose(Group& group, partition::Command&& command, Token token) {
   RETURN_IF_ERROR(admit(group, command));
-  if (MUTANT(condition_at_propose) && has_conditions(command))
-    return check_conditions_early(group, command, token);
   if (group.state.is_frozen() && !partition::properties_of(command.kind).serves_frozen)
     return fail(being_merged());
   if (!command.key.empty()) LoadMeter::on_request(group, command.key);
@@ -87,8 +80,7 @@ Result<Index> Proposer::append(Group& group, partition::Command& command, Token 
   if (!group.leads()) return fail(ErrorCode::kNotLeader, "this node does not lead the partition");
   Proposals& its = own(group);
   const SemanticLevel level = groups_.level_of(group);
-  if (level > kFirstSemanticLevel && !MUTANT(new_leader_asks_for_no_timestamp))
-    CHECK(its.has_timestamp);  // G7
+  if (level > kFirstSemanticLevel) CHECK(its.has_timestamp);  // G7
   observe({.version = command.heard});
   const LogTime stamp = groups_.log_time(group);
   ASSIGN_OR_RETURN(
@@ -185,9 +177,9 @@ void Proposer::request_timestamp(Group& group) {
 }
 
 bool Proposer::has_timestamp(Group& group) {
-  if (own(group).has_timestamp || MUTANT(new_leader_asks_for_no_timestamp)) return true;
+  if (own(group).has_timestamp) return true;
   if (groups_.level_of(group) <= kFirstSemanticLevel) return true;  // versions are stamps
-  if (group.id != kMetaPartition || MUTANT(meta_asks_itself)) {
+  if (group.id != kMetaPartition) {
     if (own(group).timestamp_request == 0) request_timestamp(group);
     return false;
   }
@@ -253,21 +245,6 @@ void Proposer::fail_held(Group& group) {
     for (const Held& each : take_held(*queue))
       hooks_.on_write(each.token, fail(ErrorCode::kNotLeader,
                                        "leadership was lost before the write was proposed"));
-}
-
-// The planted bug condition_at_propose: checks the conditions before the entry is applied.
-Result<> Proposer::check_conditions_early(Group& group, partition::Command command, Token token) {
-  const partition::Conditions c = std::exchange(command.conditions, {});
-  auto record = group.state.get(command.key);
-  const bool exists = record && record->has_value();
-  if ((!c.if_exists || exists) && (!c.if_absent || !exists) &&
-      (!c.if_value || (exists ? (*record)->value : std::string()) == *c.if_value) &&
-      (!c.if_revision || !exists || (*record)->revision == *c.if_revision))
-    return propose(group, std::move(command), token);
-  const partition::Reply reply{.outcome = partition::Outcome::kNotSet,
-                               .revision = exists ? (*record)->revision : Revision()};
-  host_.scheduler->post(groups_.guard([this, token, reply] { hooks_.on_write(token, reply); }));
-  return {};
 }
 
 }  // namespace kahuna::node

@@ -97,7 +97,6 @@ class Proposer {
   void request_versions();
   void await_versions(Group& group);
   static Proposals& own(Group& group) { return group.leadership->proposals.own_; }
-  Result<> check_conditions_early(Group& group, partition::Command command, Token token);
   Result<> serve_barrier(Group& group, const partition::Query& query);
   void request_timestamp(Group& group);
   Result<> hold(std::vector<Held>& queue, const partition::Command& command, Token token);

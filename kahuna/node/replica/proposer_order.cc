@@ -16,7 +16,7 @@ namespace kahuna::node {
 
 bool Proposer::is_uncertain(PartitionId id, const partition::Answer& answer, Timestamp at) {
   Group& group = *groups_.find(id);
-  if (groups_.level_of(group) < kConfirmLevel || MUTANT(all_versions_are_certain)) return false;
+  if (groups_.level_of(group) < kConfirmLevel) return false;
   if (!group.leadership) return true;
   if (own(group).certain.is_certain(std::max(answer.version, answer.page.drawn), at)) return false;
   SOMETIMES(read_is_uncertain);
@@ -72,7 +72,7 @@ Result<> Proposer::prepare_snapshot(Group& group, Timestamp at, const partition:
     return fail(ErrorCode::kUnavailable,
                 "the partition has not written anything since the upgrade; try again in a moment");
   }
-  if (!MUTANT(snapshot_not_observed)) observe({.version = at});
+  observe({.version = at});
   return query && query->kind == partition::kTxnBarrier ? serve_barrier(group, *query) : Result<>();
 }
 

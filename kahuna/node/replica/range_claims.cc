@@ -31,7 +31,6 @@ bool RangeClaims::claim(Group& group, const partition::Descriptor& descriptor, b
 // A child acknowledges entries before its first state is flushed. After a crash only the parent can make that state again,
 // and the parent's leader may never speak to it again. The child's log proves that the split is committed.
 void RangeClaims::recover_splits(Group& group) {
-  if (MUTANT(crashed_split_not_replayed)) return;
   for (const auto& [child, split] : owners_->expected_children()) {
     if (split <= group.replica.status().commit || child_in(group.replica.entry(split)) != child)
       continue;
@@ -42,7 +41,7 @@ void RangeClaims::recover_splits(Group& group) {
 
 bool RangeClaims::has_unfinished_split(const Group& group) {
   if (group.unsaved_split) return true;
-  if (group.install || MUTANT(crashed_split_not_replayed)) return false;
+  if (group.install) return false;
   for (Index i = group.replica.status().commit; i > group.applied(); i = i.prev())
     if (child_in(group.replica.entry(i))) return true;
   return false;

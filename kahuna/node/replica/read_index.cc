@@ -24,7 +24,7 @@ bool reads_versions(const partition::Query* query) {
 // Every later entry, of any leader, draws a version above the snapshot. So the applied state has all
 // its versions and intents, and leadership needs no confirmation.
 bool is_closed(const Group& group, Timestamp at) {
-  return at < group.state.last_version() || MUTANT(every_snapshot_is_closed);
+  return at < group.state.last_version();
 }
 
 }  // namespace
@@ -179,7 +179,7 @@ void ReadIndex::release_reads(Group& group) {
     return;
   }
   for (const auto& read : waiting) {
-    if (group.applied() >= read.index || MUTANT(read_before_applied)) {
+    if (group.applied() >= read.index) {
       end_read(group, read.token, {});
     } else {
       SOMETIMES(read_waits_for_the_state);
@@ -193,8 +193,7 @@ void ReadIndex::release_reads(Group& group) {
 void ReadIndex::end_read(Group& group, Token token, Result<> granted) {
   if (granted) CHECK(!group.install);  // G6
   if (!own(group).snapshots.empty())
-    if (const auto read = own(group).snapshots.extract(token);
-        read && granted && !MUTANT(read_before_applied))
+    if (const auto read = own(group).snapshots.extract(token); read && granted)
       CHECK(read.mapped().needed <= group.applied() ||
             (read.mapped().at && is_closed(group, read.mapped().at)));  // G8
   if (!confirmations_.empty())
@@ -228,9 +227,7 @@ Result<> ReadIndex::begin_snapshot(Group& group, Token token, Timestamp at,
   RETURN_IF_ERROR(has_versions(group.id, at));
   RETURN_IF_ERROR(prepare_snapshot_(group, at, query));
   const Index last = group.replica.status().last.index;
-  const Index needed = MUTANT(snapshot_waits_for_commits_only) ? Index()
-                       : query ? group.leadership->proposals->last_writes.before(*query, last)
-                               : last;
+  const Index needed = query ? group.leadership->proposals->last_writes.before(*query, last) : last;
   if (needed > group.applied()) SOMETIMES(snapshot_waits_for_a_write);
   own(group).snapshots[token] = {needed};
   if (reads_versions(query)) own(group).snapshots[token] = {needed, group.replica.term(), at};
@@ -276,7 +273,7 @@ void ReadIndex::grant(Group& group, Token token, Index index) {
 Result<> ReadIndex::has_versions(PartitionId id, Timestamp at) const {
   if (at == kLatest) return {};
   const Timestamp known = std::max(engine_.kept().horizon, groups_.find(id)->state.horizon());
-  if (at >= std::max(horizon_, known) || MUTANT(snapshots_below_the_horizon)) return {};
+  if (at >= std::max(horizon_, known)) return {};
   SOMETIMES(snapshot_below_the_horizon);
   return fail(
       ErrorCode::kInvalid, Reason::kVersionsNotKept,

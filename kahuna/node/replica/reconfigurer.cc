@@ -94,7 +94,7 @@ void Reconfigurer::find_without(NodeId node, EachPartition each) {
     if (!does_without(*group, node)) continue;
     Without& without = found[group->id];
     // A confirmation holds for the rest of its term.
-    if (without.confirmed == group->replica.term() || MUTANT(removed_by_a_stale_leader)) {
+    if (without.confirmed == group->replica.term()) {
       each(group->state.descriptor());
       continue;
     }
@@ -117,7 +117,7 @@ void Reconfigurer::on_confirmed(const Group& group, NodeId node, const EachParti
 void Reconfigurer::on_serving(Group& group) {
   const Wanted& wanted = placements_.of(group.id).wanted;
   if (timer_.is_pending() || wanted.voters.empty() || is_there(group.replica, wanted)) return;
-  if (!MUTANT(next_leader_forgets_a_change)) move_members_soon();
+  move_members_soon();
 }
 
 }  // namespace kahuna::node

@@ -68,14 +68,13 @@ Result<> ReplicaLifecycle::add(const partition::Descriptor& descriptor, bool alo
       !marked && (founder == placements_.founders().end() || descriptor.generation != 1);
   // Entries leave a journal only by a release. A commit index alone proves no loss: earlier
   // versions wrote it ahead of a log's first entries, and a crash could come between the two.
-  const bool had_entries =
-      found.released > raft::kFoundingBase.index || MUTANT(commit_noted_before_its_entries);
+  const bool had_entries = found.released > raft::kFoundingBase.index;
   const bool gone = !marked && nothing && had_entries && before > raft::kFoundingBase.index;
   // A newcomer may be the last member before its first state has come. The removed members still serve, and send it.
   if (alone && (state_lost || gone))
     return fail(lost_for_good(id, std::max(recovered.applied, before)));
-  if (gone && !MUTANT(lost_state_counts_as_held)) return fail(promises_lost(id, before));
-  recovered.stateless |= install || (comes && !(is_known && MUTANT(comes_with_the_founding_state)));
+  if (gone) return fail(promises_lost(id, before));
+  recovered.stateless |= install || comes;
   // After damage to the engine, a later partition may have a part of a founded range.
   const bool claims =
       !vacant && (marked || install || !recovered.stateless) && claims_.reserve(descriptor);
@@ -85,7 +84,7 @@ Result<> ReplicaLifecycle::add(const partition::Descriptor& descriptor, bool alo
                                        : open_state(descriptor));
 
   recovered.promise = promise;
-  if (install && !MUTANT(committed_by_index_alone)) recovered.seen = install->position.term;
+  if (install) recovered.seen = install->position.term;
   recovered.configuration = placements_.configuration_of(state, recovered.stateless);
   const raft::LogPosition base = recovered.base;
   const Index applied = recovered.applied;
@@ -102,7 +101,7 @@ Result<> ReplicaLifecycle::add(const partition::Descriptor& descriptor, bool alo
   if (cut) log_.cut_journal(group, base, false, false);
   // Recovery skips lost entries that the state covers, and all before them. No replica sends them
   // again, so they would keep their damaged segment.
-  if (!nothing && !MUTANT(skipped_entries_stay)) journal_.release(id, base.index.prev());
+  if (!nothing) journal_.release(id, base.index.prev());
   damage_.on_recovered(group, std::move(found.damage), state_lost);
   if (state_lost && observer_) observer_->on_state_lost(self_, id);
   if (group.replica.status().stateless) installer_.begin_without_state(group, std::move(install));
@@ -138,8 +137,7 @@ void ReplicaLifecycle::open_child(SplitSaved saved) {
   if (groups_.stopped()) return;
   if (!has_events) events_.begin_child(child, saved.parent);
   claims_.recover_splits(group);
-  if (!MUTANT(child_without_ephemeral_store))
-    group.state.inherit_ephemeral(std::move(saved.split.ephemeral));
+  group.state.inherit_ephemeral(std::move(saved.split.ephemeral));
   const Time now = host_.clock->now();
   group.young_until.own_ = now + options_.raft.election_timeout_min;
   if (saved.campaigns) group.replica.campaign(now);
@@ -187,7 +185,7 @@ void ReplicaLifecycle::restore(Group& group, raft::LogPosition position,
   // The replica has acknowledged the lost entries behind the position. The journal must keep that record.
   const bool in_place = tail.term_at(position.index) == position.term || (held && !tail.empty());
   group.replica.restore(position, placements_.configuration_of(*state, false));
-  if (!MUTANT(restore_without_journal_cut)) log_.cut_journal(group, position, held, in_place);
+  log_.cut_journal(group, position, held, in_place);
   if (groups_.stopped()) return;
   SnapshotInstaller::end(group, *std::move(state), position.index);
   LogWriter::on_restored(group, position.index);
@@ -211,7 +209,7 @@ void ReplicaLifecycle::dismiss(PartitionId id, const std::string& members, raft:
   const raft::Status status = group->replica.status();
   const auto configuration = raft::decode_configuration(as_bytes(members))
                                  .value_or(raft::Configuration{placements_.founders(), {}, {}});
-  if (configuration.contains(status.self) && !MUTANT(member_is_vacated)) return;
+  if (configuration.contains(status.self)) return;
   // The replica may have been added again since.
   const auto is_later = [at](raft::LogPosition its) {
     return std::pair(its.term, its.index) > std::pair(at.term, at.index);

@@ -64,7 +64,7 @@ void SnapshotInstaller::answer(Group& group, const SnapshotPart& part, SnapshotA
 
 void SnapshotInstaller::receive(Group& group, SnapshotPart part) {
   if (part.to != group.replica.status().self) return;
-  if (checksum_of(part) != part.checksum && !MUTANT(snapshot_checksum_ignored)) {
+  if (checksum_of(part) != part.checksum) {
     SOMETIMES(snapshot_part_was_damaged);
     return;  // as if lost
   }
@@ -76,8 +76,7 @@ void SnapshotInstaller::receive(Group& group, SnapshotPart part) {
     SOMETIMES(snapshot_refused_as_stale);
     return answer(group, part, SnapshotAnswer::kStale, 0, {});
   }
-  if (offer == raft::Offer::kHave && !MUTANT(install_over_newer_state))
-    return answer(group, part, SnapshotAnswer::kHave, 0, {});
+  if (offer == raft::Offer::kHave) return answer(group, part, SnapshotAnswer::kHave, 0, {});
   std::optional<Install>& install = own(group);
   if (!install || install->stream != part.stream || install->position != part.position) {
     // A complete snapshot, a removal or a split finishes first.
@@ -86,8 +85,7 @@ void SnapshotInstaller::receive(Group& group, SnapshotPart part) {
       return answer(group, part, SnapshotAnswer::kBusy, 0, {});
     // An older snapshot does not replace a newer one, whose rows may stay visible (E7 of engine.h).
     // A new leader's applied state may be older for a moment.
-    if (install && part.position.index < install->position.index &&
-        !MUTANT(older_state_installed)) {
+    if (install && part.position.index < install->position.index) {
       SOMETIMES(snapshot_refused_as_older);
       return answer(group, part, SnapshotAnswer::kBusy, 0, {}, install->position);
     }
@@ -101,10 +99,10 @@ void SnapshotInstaller::receive(Group& group, SnapshotPart part) {
   install->last_part_at = host_.clock->now();
   if (install->last || part.number < install->accepted)
     return answer(group, part, SnapshotAnswer::kParts, install->written, install->written_row);
-  const bool gap = part.number > install->accepted && !MUTANT(snapshot_gap_ignored);
+  const bool gap = part.number > install->accepted;
   const bool made_again = part.number == install->accepted && part.after != install->accepted_row;
   if (made_again) SOMETIMES(snapshot_part_follows_another_row);
-  if (gap || (made_again && !MUTANT(snapshot_parts_not_joined)))
+  if (gap || made_again)
     return answer(group, part, SnapshotAnswer::kResend, install->accepted, install->accepted_row);
   accept_part(group, std::move(part));
 }
@@ -204,8 +202,7 @@ void SnapshotInstaller::collect_installs(engine::WriteBatch& batch) {
     std::vector<std::string> parts;
     parts.swap(install.waiting);
     if (!parts.empty() && std::exchange(install.begins, false)) {
-      const bool only_new = MUTANT(install_leaves_the_old_range);
-      partition::remove_state(only_new ? install.descriptor : *group->claim, batch);
+      partition::remove_state(*group->claim, batch);
       // After a crash, the descriptor row restores the claim.
       if (install.descriptor.generation > 1) partition::put_descriptor(install.descriptor, batch);
     }
@@ -216,7 +213,7 @@ void SnapshotInstaller::collect_installs(engine::WriteBatch& batch) {
     if (install.last) {
       batch.remove(row);
       batch.set_applied({group->id, install.position});
-    } else if (!MUTANT(install_row_not_written)) {
+    } else {
       std::string value;
       partition::make_install_value(
           {install.stream, install.position, install.accepted, install.accepted_row}, value);
@@ -236,11 +233,11 @@ bool SnapshotInstaller::collect_name_removals(Group& group, engine::WriteBatch& 
 bool SnapshotInstaller::collect_vacancy(Group& group, engine::WriteBatch& batch) {
   const Install& install = *group.install;
   if (!collect_name_removals(group, batch)) return false;
-  if (!MUTANT(vacated_rows_stay)) partition::remove_state(*group.claim, batch);
+  partition::remove_state(*group.claim, batch);
   partition::put_descriptor(*group.claim, batch);
   std::string value;
   partition::make_install_value({.position = install.position, .vacant = true}, value);
-  if (!MUTANT(vacancy_not_noted)) batch.put(partition::make_install_row(group.id), value);
+  batch.put(partition::make_install_row(group.id), value);
   // Once this mark is flushed, the journal releases the log before it.
   if (install.had_state) batch.set_applied({group.id, install.position});
   installs_saving_.push_back({.group = &group, .vacates = true});
@@ -282,7 +279,7 @@ void SnapshotInstaller::acknowledge(const Group& group, const Install& ended) {
 
 void SnapshotInstaller::end(Group& group, partition::StateMachine state, Index applied) {
   own(group).reset();
-  if (!MUTANT(state_kept_after_install)) group.state = std::move(state);
+  group.state = std::move(state);
   Applier::restart(group, applied);
 }
 

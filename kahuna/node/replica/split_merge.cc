@@ -136,8 +136,7 @@ void SplitMerge::end(Group& group, Result<> proposed) {
 Result<> SplitMerge::flush_before_merge(PartitionId id) {
   constexpr Duration kWaitMax = Duration::seconds(2);  // the partition serves no request meanwhile
   Group& group = *groups_.find(id);
-  if (!group.state.is_frozen() || MUTANT(merge_precedes_its_flush) || MUTANT(content_read_unsaved))
-    return {};
+  if (!group.state.is_frozen()) return {};
   const auto mark = engine_.flushed().find(id);
   if (mark != engine_.flushed().end() && mark->second.index >= group.applied()) return {};
   const Time now = host_.clock->now();
@@ -168,8 +167,7 @@ void SplitMerge::on_applied(Group& group, uint64_t generation_before, bool was_f
   if (!group.leads()) return;
   if (group.state.is_frozen() && group.leadership->ephemeral->begins)
     ephemeral_.close(group, being_merged());
-  if (!group.unsaved_split && !MUTANT(absorbed_deadlines_unknown))
-    maintenance_.reload_deadlines(group);
+  if (!group.unsaved_split) maintenance_.reload_deadlines(group);
   LoadMeter::forget_keys(group);
   groups_.publish(ShapeChanged{});
   // The followers learn of the commit with this entry, and not with the next heartbeat.

@@ -147,7 +147,7 @@ void StateSaver::on_saved(Result<> result) {
   for (const Saving& each : saved) each.group->state.saved();
   for (const Saving& each : saved) listener_.on_state_saved(*each.group, each.has_split);
   // A flush was requested during the last batch, so no later batch will start it.
-  bool nothing_left = flush_wanted_ && unsaved_before_flush_ == 0 && !MUTANT(last_flush_forgotten);
+  bool nothing_left = flush_wanted_ && unsaved_before_flush_ == 0;
   if (nothing_left && !flush_follows_) SOMETIMES(flush_asked_for_while_saving);
   if ((flush_follows_ || nothing_left) && !flushing_) flush_engine();
   listener_.on_batch_saved();

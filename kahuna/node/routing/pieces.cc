@@ -101,7 +101,7 @@ struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
     Request piece{.command = {.kind = partition::kRange, .key = request.command.key},
                   // Behind a full page, one key tells whether the scan goes on.
                   .limit = static_cast<uint32_t>(is_full() ? 1 : limit - page.items.size()),
-                  .at = MUTANT(pieces_of_several_times) && !page.items.empty() ? kFresh : at,
+                  .at = at,
                   .age = request.age,
                   .timeout = request.timeout,
                   .own = true};
@@ -135,7 +135,7 @@ struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
     }
     page.count += (*counted)->count();
     page.cursor = std::move(piece.page->cursor);
-    const bool goes_on = left.start < left.end && !MUTANT(scan_ends_at_a_boundary);
+    const bool goes_on = left.start < left.end;
     page.cursor.empty() && goes_on ? send_next() : finish();
   }
 
@@ -168,8 +168,7 @@ struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
     if (!uncertain || request.at < kFresh || is_in_transaction(request)) return answer();
     uncertain = false;
     const PositionRange range = shown();
-    if ((certain.start <= range.start && range.end <= certain.end) || MUTANT(pages_not_confirmed))
-      return answer();
+    if (certain.start <= range.start && range.end <= certain.end) return answer();
     Request confirm{.command = {.kind = partition::kTxnConfirm, .key = request.command.key + "/"},
                     .timeout = request.timeout,
                     .own = true};
@@ -252,7 +251,7 @@ void assign_reach(const Request& request, PositionRange& reach) {
       return;
     }
   partition::assign_position(request.command.key, reach.start);
-  if ((request.ephemeral || kind.names_a_lease) && !MUTANT(ephemeral_key_routed_by_itself))
+  if (request.ephemeral || kind.names_a_lease)
     reach.start.resize(partition::space_start(reach.start).size());
   reach.end.clear();
 }

@@ -334,8 +334,7 @@ void Service::dispatch(const Handler& handler, Request& request, Origin origin) 
   }
 
   const Token token = add(request, id, std::move(origin));
-  if (!handler.reads_meta || MUTANT(wish_judged_by_old_members))
-    return call(handler, token, request);
+  if (!handler.reads_meta) return call(handler, token, request);
   // An earlier leader may have recorded this change already.
   ReadRequest roster{.partition = id,
                      .query = {.kind = CommandKind::kExists, .key = std::string(kRosterKey)}};
@@ -552,8 +551,7 @@ void Service::forward(Request& request, PartitionId id, NodeId leader, Origin or
   const bool writes = handlers_.writes(request.kind());
   request.confirmation = writes ? raft::Confirmation() : partitions_.confirmation(id);
   // Writes that this node has answered with come first, also for clients that do not say what they have heard.
-  if (writes && !MUTANT(forwards_without_what_was_heard))
-    request.command.heard = std::max(request.command.heard, high_water_.version());
+  if (writes) request.command.heard = std::max(request.command.heard, high_water_.version());
   partitions_.wake(id);
   silence_of(leader).on_request();
   auto sent = links_.peers->forward(leader, token, request);

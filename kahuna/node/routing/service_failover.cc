@@ -22,7 +22,7 @@ codec::Silence& Service::silence_of(NodeId node) {
 
 bool Service::is_silent(NodeId node) const {
   const auto found = silences_.find(node);
-  return found != silences_.end() && found->second.is_silent() && !MUTANT(silent_leader_is_awaited);
+  return found != silences_.end() && found->second.is_silent();
 }
 
 // The ping reads a notice that does not exist. It takes the path of the requests, also through the
@@ -82,7 +82,7 @@ void Service::stop_waiting(Token token) {
   SOMETIMES(request_waits_at_a_former_leader);
   const Pending& pending = *pending_.find(token);
   const bool is_in_doubt =
-      (pending.writes && !MUTANT(silent_leader_did_nothing)) ||
+      pending.writes ||
       (pending.handler && pending.handler->ends_with_leader && !is_silent(pending.forwarded_to));
   finish(token, {.error = {is_in_doubt ? ErrorCode::kUnknown : ErrorCode::kUnavailable,
                            "the partition's leader has changed, or does not answer"},

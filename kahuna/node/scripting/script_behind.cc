@@ -59,7 +59,7 @@ class Run {
   }
   // False: the clock did not answer in time.
   bool await_timestamp() {
-    if (!time_ || MUTANT(script_asks_no_time)) return true;
+    if (!time_) return true;
     Clock& clock = *runner_.host.clock;
     while (!time_->now && clock.now() < runner_.deadline) {
       time_->wake = s_.waker();
@@ -118,12 +118,11 @@ class Run {
     const bool records_outcome = may_write_ && (call_.again || !behind.empty());
     if (written > 0 && !await_timestamp())
       return failed({ErrorCode::kTimeout, "the cluster's clock did not answer in time"});
-    const auto committed = commit(
-        attempt_, {.anchor = may_write_ && !anchor_is_behind ? call_.anchor : std::string(),
-                   .note = note,
-                   .records_outcome =
-                       records_outcome && !anchor_is_behind && !MUTANT(script_outcome_not_final),
-                   .takes_place = !fiber_.is_ephemeral && !MUTANT(script_reads_have_no_place)});
+    const auto committed =
+        commit(attempt_, {.anchor = may_write_ && !anchor_is_behind ? call_.anchor : std::string(),
+                          .note = note,
+                          .records_outcome = records_outcome && !anchor_is_behind,
+                          .takes_place = !fiber_.is_ephemeral});
     if (!committed) {
       if (attempt_.is_overtaken()) return conflicted();
       return {.error = committed.error()};

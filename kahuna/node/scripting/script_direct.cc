@@ -1,7 +1,6 @@
 #include "kahuna/node/scripting/script_direct.h"
 
 #include "kahuna/txn/timeline.h"
-#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/counters_generated.h"
 #include "schemas/keys_generated.h"
@@ -160,8 +159,7 @@ Response run_plain(Suspend s, const ScriptRunner& runner, const ScriptCall& call
     return response;
   }
   // The write is on its way, so a timeout aborts nothing.
-  if (!outcome && call.may_write() && did_it_happen(outcome.error().code) == Happened::kUnknown &&
-      !MUTANT(single_command_denies_its_write))
+  if (!outcome && call.may_write() && did_it_happen(outcome.error().code) == Happened::kUnknown)
     return {.error = std::move(outcome.error())};
   if (!outcome) return failed_script(runner, call, std::move(outcome.error()));
   return script_answer(ran_of({.outcome = *std::move(outcome)}), direct.version(),

@@ -22,7 +22,7 @@ ScriptEffects needs_more_time(Duration time) {
 
 Result<> authorize_after_sleep(Suspend s, const ScriptCall& call,
                                const std::vector<Write>& writes) {
-  if (!call.caller || !call.program.sleeps || MUTANT(sleeping_script_keeps_its_rights)) return {};
+  if (!call.caller || !call.program.sleeps) return {};
   call.caller->prepare(s);
   for (const Write& write : writes)
     RETURN_IF_ERROR(call.caller->may(access::Right::kWrite, write.key));

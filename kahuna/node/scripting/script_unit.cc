@@ -20,9 +20,7 @@ namespace kahuna::node {
 class Scripts::Unit final : public TxnUnit {
  public:
   Unit(Scripts& scripts, Shared job) : scripts_(scripts), job_(std::move(job)) {
-    if (job_->may_write())
-      receipt =
-          MUTANT(script_runs_under_new_ids) ? scripts.new_id() : job_->request.command.operation;
+    if (job_->may_write()) receipt = job_->request.command.operation;
     may_have_run = job_->may_have_run;
     no_wait = job_->no_wait;
     is_ephemeral = job_->is_ephemeral();
@@ -59,7 +57,7 @@ class Scripts::Unit final : public TxnUnit {
     else
       batch.sender().charge = context.durable.charge;
 
-    txn::CommitAs how{.takes_place = !is_ephemeral && !MUTANT(script_reads_have_no_place)};
+    txn::CommitAs how{.takes_place = !is_ephemeral};
     for (Unit* unit : units) {
       Result<> ran = unit->evaluate(batch, attempts, context, is_shared ? &keys : nullptr);
       if (!ran && options.locks) attempt->unlock();
@@ -208,16 +206,14 @@ class Scripts::Unit final : public TxnUnit {
     world.delays_others = batch.is_queued();
     ScriptStore store(batch.s, std::move(world));
     ASSIGN_OR_RETURN(ScriptEffects effects, evaluate_script(batch.s, runner, call, store));
-    if (job.program->may_write && !MUTANT(script_asks_no_time)) {
+    if (job.program->may_write) {
       if (!issued_->first && !issued_->second.wait(batch.s, deadline))
         return kahuna::fail(ErrorCode::kTimeout, "the cluster's clock did not answer in time");
       batch.sender().observe(issued_->first);
     }
     end_.outcome = std::move(effects.outcome);
     // A receipt also stops an earlier run that is still under way.
-    is_recorded_ =
-        receipt.client != 0 &&
-        (!effects.writes.empty() || (job.request.again && !MUTANT(script_outcome_not_final)));
+    is_recorded_ = receipt.client != 0 && (!effects.writes.empty() || job.request.again);
     if (keys)
       for (const script::Workspace::Write& write : effects.writes)
         store.apply(write, keys->at(write.key));
@@ -266,7 +262,6 @@ bool Scripts::may_share(const Job& job) {
 void Scripts::run_as_unit(const Shared& job) {
   Runner& runner = world_.service.runner();
   auto unit = std::make_shared<Unit>(*this, job);
-  if (MUTANT(script_anchor_by_what_it_writes)) return runner.run_alone({}, std::move(unit));
   if (!may_share(*job)) return runner.run_alone(job->anchor, std::move(unit));
   runner.enqueue(job->durable.size() == 1 ? Runner::Type::kScript : Runner::Type::kSpreadScript,
                  job->anchor, std::move(unit));

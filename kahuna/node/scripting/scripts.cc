@@ -87,7 +87,7 @@ void Scripts::run(Request&& request, Done done, CountedPtr<Responder> client) {
     if (hash.empty())
       return done(script_error("Syntax error: the script is empty", /*is_syntax_error=*/true));
     // A forwarded run fetches the text too. Only the query of fetch() ends here.
-    if (request.forwarded && ((*body)->only_compiles() || MUTANT(leader_fetches_no_script)))
+    if (request.forwarded && (*body)->only_compiles())
       return done(
           refused({ErrorCode::kNotFound, "this node does not know the script with that hash"}));
     return fetch(hash, std::move(request), std::move(done), std::move(client));
@@ -327,9 +327,7 @@ void Scripts::plan_in_one_turn(const Shared& job, PartitionId target) {
   };
   auto both = std::make_shared<Both>();
   const auto resume = [this, job, both] {
-    if (!both->plan || (!both->now && !MUTANT(script_asks_no_time)) ||
-        std::exchange(both->ended, true))
-      return;
+    if (!both->plan || !both->now || std::exchange(both->ended, true)) return;
     commit(job, *std::move(both->plan), both->now.value_or(Timestamp()));
   };
   world_.timestamps.request(

@@ -41,10 +41,6 @@ void Blocks::next(Request&& request, Done done) {
   if (!wanted || !wanted->idempotency.empty() || wanted->count == 0 || wanted->count > kSizeMax)
     return reserve_for(std::move(waiting));
   const std::string& name = waiting.request.command.key;
-  if (MUTANT(sequence_served_unconfirmed))
-    if (const auto known = blocks_.find(name);
-        known != blocks_.end() && give(known->second, waiting))
-      return;
   Request record;
   record.command.kind = partition::kSequenceGet;
   record.command.key = name;
@@ -61,12 +57,11 @@ void Blocks::confirmed(Waiting&& waiting, const Response& record) {
   // created.
   if (record.answer != Answer::kFound) return reserve_for(std::move(waiting));
   const auto state = partition::read_sequence(record.value);
-  if (!state || ((state->gapless || is_short(*state)) && !MUTANT(gapless_sequence_in_blocks)))
-    return reserve_for(std::move(waiting));
+  if (!state || state->gapless || is_short(*state)) return reserve_for(std::move(waiting));
   const std::string name = waiting.request.command.key;
   Block& block = block_of(name);
   const bool changed = record.version > block.version || record.revision > block.revision;
-  if (changed && !MUTANT(block_kept_by_a_former_leader)) {
+  if (changed) {
     if (block.left > 0) SOMETIMES(block_of_a_sequence_given_up);
     block.left = 0;
     block.reserved = Time();  // it was not used up
@@ -85,8 +80,7 @@ bool Blocks::give(Block& block, Waiting& waiting) {
   const partition::SequenceValues values{
       block.next, static_cast<int64_t>(block.next + steps * block.increment), waiting.count};
   block.left -= waiting.count;
-  if (block.left > 0)
-    block.next = (MUTANT(block_advances_by_one) ? values.first : values.last) + block.increment;
+  if (block.left > 0) block.next = values.last + block.increment;
   waiting.done(Response{
       .answer = Answer::kDone, .version = block.version, .body = partition::write_values(values)});
   return true;

@@ -53,7 +53,7 @@ LeaseKeys::LeaseKeys(Host& host, Fibers& fibers, Router& router, Service& servic
        .serve = [this](Call&& call) { attach(std::make_shared<Call>(std::move(call)), true); }});
   const auto shows_keys = [](const Request& request, PartitionId) {
     const auto body = Body<leases::Show>::read(request.command.body);
-    return body && !(*body)->attachments() && !MUTANT(lease_shows_former_keys);
+    return body && !(*body)->attachments();
   };
   const auto serve_show = [this](Call&& call) {
     fibers_.spawn("lease show", [this, call = std::make_shared<Call>(std::move(call))](Suspend s) {

@@ -73,7 +73,7 @@ void Leases::delete_next_key(const std::shared_ptr<Page>& page) {
   send(std::move(request), [this, page](Response&& deleted) {
     page->failed = page->failed || !deleted.ok();
     if (--page->left > 0) return delete_next_key(page);
-    if (page->failed && !MUTANT(lease_forgotten_too_early)) {
+    if (page->failed) {
       SOMETIMES(keys_of_a_lease_are_listed_again);
       windows_[page->lease] = 1;
       return retry(page->lease);

@@ -61,8 +61,7 @@ struct Listing::Pending {
       if (!error)
         error = page.ok() ? Error(ErrorCode::kVersion, "a node's listing is malformed")
                           : std::move(page.error);
-    } else if ((*body)->end() && (end.empty() || view_of((*body)->end()) < end) &&
-               !MUTANT(listing_leaves_a_gap)) {
+    } else if ((*body)->end() && (end.empty() || view_of((*body)->end()) < end)) {
       error = Error(ErrorCode::kWrongPartition, "a partition was split meanwhile; try again");
     } else if (counts && view_of((*body)->end()) != end) {
       error = Error(ErrorCode::kWrongPartition, "a partition was merged meanwhile; try again");
@@ -98,7 +97,7 @@ struct Listing::Pending {
       std::vector<flatbuffers::Offset<keys::Listed>> items;
       std::string next = bound.value_or("");
       for (const auto& [key, item] : found) {
-        if (bound && key >= *bound && !MUTANT(listing_does_not_wait_for_all)) break;
+        if (bound && key >= *bound) break;
         if (items.size() == limit) {
           next = key;
           break;
@@ -196,7 +195,7 @@ void Listing::read_partitions(const std::shared_ptr<Pending>& pending) {
     part.partition = each.id;
     part.regroups = true;
     part.ephemeral = pending->request.ephemeral;
-    part.at = MUTANT(listing_of_several_times) ? kLatest : pending->request.at;
+    part.at = pending->request.at;
     part.limit = static_cast<uint32_t>(each.contains(position) ? pending->limit
                                                                : std::min(share, pending->limit));
     router_.send(std::move(part), pending->deadline,

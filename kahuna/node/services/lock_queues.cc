@@ -151,7 +151,7 @@ void LockQueues::attempt(const std::string& lock, Queue& queue, Waiter& waiter) 
   const bool awaits_a_return = std::ranges::any_of(queue.left, [&](const Left& left) {
     return left.number < waiter.number && host_.clock->now() < left.returns_by;
   });
-  const bool first = (leads_queue && !awaits_a_return) || MUTANT(lock_queue_is_jumped);
+  const bool first = leads_queue && !awaits_a_return;
   const LockAttempt as = waiter.last ? LockAttempt::kOnly
                          : first     ? LockAttempt::kWaits
                                      : LockAttempt::kBehind;
@@ -295,7 +295,7 @@ void LockQueues::on_unlock(const std::string& lock, const std::string& body) {
 void LockQueues::freed(const std::string& lock) {
   const auto found = queues_.find(lock);
   if (found == queues_.end()) return;
-  if (!MUTANT(release_during_an_attempt_is_missed)) ++found->second.freed;
+  ++found->second.freed;
   offer(lock);
 }
 

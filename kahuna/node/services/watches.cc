@@ -238,12 +238,11 @@ void Watches::serve(Request&& request, Done done) {
   const bool resumes = poll->query.from || !poll->query.positions.empty();
   const Result<bool> foreign = resumes ? is_foreign(poll->query) : false;
   if (!foreign) return poll->done({.error = foreign.error()});
-  if (*foreign && !MUTANT(watch_outlives_a_restore))
-    return poll->done(compacted_response(/*is_foreign=*/true));
+  if (*foreign) return poll->done(compacted_response(/*is_foreign=*/true));
   const Index cluster(identity_->founding()->cluster.value());
   poll->knows_cluster = !poll->query.positions.try_emplace(kMetaPartition, cluster).second;
   if (resumes) return start_full_round(poll);
-  if (!poll->query.prefix && !MUTANT(key_watch_needs_all_partitions)) return begin_on_key(poll);
+  if (!poll->query.prefix) return begin_on_key(poll);
   beginning_.push_back(std::move(poll));
   begin_next();
 }
@@ -483,8 +482,7 @@ void Watches::end_round(const Shared& poll) {
       const bool is_nowhere =
           needed ? static_cast<bool>(shards_.leader_of(kMetaPartition)) : search.has_gap;
       return poll->give_up(!search.is_behind &&
-                           (search.dropped || (is_nowhere && (MUTANT(watch_awaits_no_member) ||
-                                                              !awaits_a_member()))));
+                           (search.dropped || (is_nowhere && !awaits_a_member())));
     }
   for (const watch::Position& each : poll->needs) {
     const PartitionId partition(each.partition());

@@ -118,7 +118,7 @@ Result<Response> AutomaticLocks::read_locked(Suspend s, Request& request, Partit
     read->first = std::move(response);
     read->second.done();
   });
-  if (check.at != before && !earlier.empty() && !MUTANT(snapshot_moves_unvalidated)) {
+  if (check.at != before && !earlier.empty()) {
     SOMETIMES(snapshot_moves);
     const Result<bool> holds = check_reads(s, check, std::move(earlier));
     if (!holds || !*holds) return restart(std::move(changed));

@@ -97,9 +97,8 @@ std::optional<TxnOutcome> BlockingIntents::outcome_of(Suspend s, Blocker& blocke
         yields ? ""
                : messages_.coordinator_state(s, blocker.txn, host_.clock->now() + kRequestTimeout);
     if (yields || (state != kProgressing && host_.clock->now() - began > kAbortAfter) ||
-        (state == kOrphaned && !MUTANT(orphaned_intents_are_awaited))) {
+        state == kOrphaned) {
       SOMETIMES(undecided_transaction_is_aborted);
-      if (MUTANT(undecided_taken_for_aborted)) return TxnOutcome{.verdict = Verdict::kAborted};
       auto outcome = messages_.decide(s, blocker.txn.id, blocker.txn.anchor, Timestamp(),
                                       host_.clock->now() + kRequestTimeout);
       // Too old: the record was deleted after all intents were resolved. So this intent is gone, or belongs to an

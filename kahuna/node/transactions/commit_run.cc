@@ -75,24 +75,20 @@ Response CommitRun::run(CommitKeys& keys) {
 }
 
 Result<bool> CommitRun::prepare_and_check(CommitKeys& keys) {
-  const Result<Timestamp> early =
-      MUTANT(commit_time_taken_early) ? world_.timestamps.next(s, deadline_) : Timestamp();
   if (auto prepared = keys.prepare(); !prepared || !*prepared) return prepared;
   CHECK(ephemeral_.is_prepared());  // TXC1
   if (has_outcome_) SOMETIMES(transaction_is_prepared);
-  ASSIGN_OR_RETURN(const Timestamp at, early && *early ? early : commit_time());
-  if (!MUTANT(reads_not_checked)) {
-    // The ephemeral ones first, since every write until their check is a conflict.
-    std::string changed;
-    Result<bool> holds =
-        ephemeral_.check(s, {world_.messages, world_.map, id_, age_, at, deadline_, &changed});
-    if (!changed.empty()) {
-      world_.locks.on_conflict(changed);
-      refusal_ = partition::conflict_body(changed);
-    }
+  ASSIGN_OR_RETURN(const Timestamp at, commit_time());
+  // The ephemeral ones first, since every write until their check is a conflict.
+  std::string changed;
+  Result<bool> holds =
+      ephemeral_.check(s, {world_.messages, world_.map, id_, age_, at, deadline_, &changed});
+  if (!changed.empty()) {
+    world_.locks.on_conflict(changed);
+    refusal_ = partition::conflict_body(changed);
+  }
     if (holds && *holds) holds = keys.check(at);
     if (!holds || !*holds) return holds;
-  }
   if (has_outcome_) SOMETIMES(reads_hold_at_the_commit_time);
   commit_ = at;
   return true;
@@ -166,8 +162,7 @@ Request CommitRun::prepare_request(Writes writes, const Record* record, bool is_
   Request request =
       txn_request(partition::kPrepare, id_, record ? anchor() : text_of(writes.front()->key()),
                   std::move(body));
-  request.command.heard =
-      MUTANT(prepare_observes_only_age) ? age_ : std::max(command.heard, began_);
+  request.command.heard = std::max(command.heard, began_);
   if (request_.age == kNoWait) request.age = kNoWait;
   return request;
 }
@@ -189,9 +184,8 @@ bool CommitRun::accept_prepare(Response& response) {
 // A script that was planned in one turn names revisions in its reads alone.
 bool CommitRun::guards(const txn::Write& write, const txn::Read& read) {
   const uint64_t at = is_blind(write) ? kLatest.value() : write.at();
-  return !read.to() && ((at <= read.at() && write.revision() == read.revision() &&
-                         write.identity() == read.identity()) ||
-                        MUTANT(written_keys_not_checked));
+  return !read.to() && at <= read.at() && write.revision() == read.revision() &&
+         write.identity() == read.identity();
 }
 
 Result<bool> CommitRun::check_reads(std::vector<CheckedRead> reads, Timestamp at) {

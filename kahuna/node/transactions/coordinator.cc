@@ -70,8 +70,7 @@ void Coordinator::commit(Call&& call, std::shared_ptr<const Uploaded> uploaded) 
 bool Coordinator::is_progressing(const OperationId& run) const {
   const auto found = progress_.find(run.sequence);
   return run.client == client_ && found != progress_.end() &&
-         host_.clock->now() - found->second < BlockingIntents::kAbortAfter &&
-         !MUTANT(progress_is_ignored);
+         host_.clock->now() - found->second < BlockingIntents::kAbortAfter;
 }
 
 void Coordinator::read(Call&& call) {

@@ -24,7 +24,6 @@ void IntentResolver::resolve(const OperationId& id, const std::string& anchor, T
     const bool is_resolved = !intent_key(key).ephemeral && anchor_range.contains(position);
     (is_resolved ? txn->with_anchor : others.keys).emplace_back(key);
   }
-  if (MUTANT(forgotten_before_resolved)) forget_soon(txn);
   txn->left = 1;
   divide(std::move(others));
 }

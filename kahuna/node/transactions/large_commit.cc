@@ -56,7 +56,6 @@ Result<bool> LargeCommit::prepare() {
 Result<bool> LargeCommit::check(Timestamp at) {
   for (const Request& piece : uploaded_->pieces) {
     if (auto holds = check_piece(piece, at); !holds || !*holds) return holds;
-    if (MUTANT(only_the_first_piece_is_checked)) break;
   }
   return true;
 }

@@ -120,7 +120,7 @@ Result<> PieceSender::resolve(const OperationId& id, Timestamp commit,
     }
     RETURN_IF_ERROR(resolve(id, commit, keys, now() + timeout));
     range.start = text_of((*found)->next());
-  } while (!range.start.empty() && range.start < range.end && !MUTANT(recovery_resolves_one_page));
+  } while (!range.start.empty() && range.start < range.end);
   return {};
 }
 

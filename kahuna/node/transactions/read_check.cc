@@ -3,7 +3,6 @@
 #include <map>
 #include <utility>
 
-#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
@@ -85,7 +84,7 @@ Result<bool> check_sum(Suspend s, const ReadCheck& check, CheckedRead read) {
     read.sum = checked->sum();
     read.from = part.to;
   }
-  return read.sum == expected || MUTANT(sums_of_split_buckets_hold);
+  return read.sum == expected;
 }
 
 // Leaves the refused parts in `reads`.
@@ -99,7 +98,7 @@ Result<bool> check_once(Suspend s, const ReadCheck& check, std::vector<CheckedRe
        check.messages.cluster().call_all(s, std::move(requests), check.deadline)) {
     const std::vector<CheckedRead>& its = (part++)->second;
     if (response.error.code == ErrorCode::kWrongPartition) {
-      if (!MUTANT(refused_reads_hold)) reads.insert(reads.end(), its.begin(), its.end());
+      reads.insert(reads.end(), its.begin(), its.end());
       continue;
     }
     ASSIGN_OR_RETURN(const auto checked, checked_in(response));

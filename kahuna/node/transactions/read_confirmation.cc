@@ -93,7 +93,6 @@ Result<Confirmation> confirm_reads(Suspend s, ReadCheck check, Timestamps& times
   if (holds && *holds) return Confirmation{.holds = true};
   SOMETIMES(uncertain_reader_begins_again);
   if (attempt == 0) return Confirmation();
-  if (MUTANT(reader_raises_no_barrier)) return Confirmation{.next = check.at};
   return Confirmation{.next = certain_timestamp(s, check, timestamps, reads, attempt)};
 }
 

@@ -84,7 +84,7 @@ Result<bool> SmallCommit::prepare_persistent() {
       if (response.error.code != ErrorCode::kWrongPartition) {
         if (!response.ok()) return fail(std::move(response.error));
         if (!run_.accept_prepare(response)) return false;
-      } else if (!MUTANT(refused_writes_are_prepared)) {  // TXC4
+      } else {  // TXC4
         left.writes.insert(left.writes.end(), part.writes.begin(), part.writes.end());
         left.has_record |= part.has_record;
       }

@@ -334,8 +334,7 @@ void TxnLocks::resolve(txn::LockTable& table) {
   note_holds(table);  // of the granted writes; these end no wait
   // The timer also removes empty tables.
   const Time next = table.empty() ? now() + txn::kShortLock : table.next_expiry();
-  if (next < timer_.deadline() && !MUTANT(transaction_locks_outlast_their_time))
-    timer_.start_at(next, [this] { on_timer(); });
+  if (next < timer_.deadline()) timer_.start_at(next, [this] { on_timer(); });
 }
 
 void TxnLocks::notify() {

@@ -45,7 +45,7 @@ Response commit_response(const std::optional<TxnOutcome>& outcome, Result<bool> 
   if (!outcome)
     return {.error = {ErrorCode::kUnknown,
                       "it is not known in time whether the transaction was committed"}};
-  if (!outcome->is_decided() && !MUTANT(too_old_taken_for_aborted))
+  if (!outcome->is_decided())
     return {.error = {ErrorCode::kTooOld,
                       "the transaction's id is too old for its anchor; whether an earlier attempt "
                       "was committed is not known"}};

@@ -87,7 +87,7 @@ Result<std::optional<uint64_t>> Uploads::stage(Request piece) {
   std::vector<Request>& pieces = open.uploaded.pieces;
   const uint64_t hash = hash64(as_bytes(piece.command.body), upload->hash());
   if (upload->number() < pieces.size()) return hash;
-  if (upload->hash() != open.hash && !MUTANT(upload_goes_on_after_a_loss)) {
+  if (upload->hash() != open.hash) {
     SOMETIMES(upload_is_lost);
     open_.erase(found);
     return std::nullopt;

@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "kahuna/node/transactions/write_locks.h"
-#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
@@ -27,7 +26,7 @@ bool has_failed_conditions(const partition::Reply& reply) {
 bool WriteQueue::is_locked(PartitionId partition, const partition::Command& command,
                            bool ephemeral) {
   const txn::LockTable* table = locks_.table(partition);
-  return table != nullptr && table->explicit_locks() > 0 && !MUTANT(writes_pass_locks) &&
+  return table != nullptr && table->explicit_locks() > 0 &&
          locks_.is_locked(partition, lock_request_of(command, ephemeral));
 }
 
@@ -40,7 +39,6 @@ bool WriteQueue::concerns(PartitionId partition, const partition::Command& comma
                           bool ephemeral) const {
   const partition::Kind& kind = partition::properties_of(command.kind);
   if (kind.keys == partition::KeyPlace::kInWrites || kind.resolves_intents) return true;
-  if (MUTANT(writes_pass_locks)) return false;
   const txn::LockTable* table = locks_.table(partition);
   return is_compare_and_swap(command) ||
          (table != nullptr &&

@@ -87,7 +87,7 @@ bool Arrivals::make_room() {
       continue;
     if (victim == sessions_.end() || s.last_frame < victim->second.last_frame) victim = it;
   }
-  if (victim == sessions_.end() || MUTANT(silent_sessions_kept)) return false;
+  if (victim == sessions_.end()) return false;
   SOMETIMES(silent_session_makes_room);
   sessions_.erase(victim);
   return true;
@@ -250,7 +250,6 @@ void Arrivals::on_disconnect(codec::FrameConnection& connection, Error) {
 // Connected clients then know other nodes for the time when this one is gone. A client that does not read is
 // disconnected, and gets the list in its next handshake.
 void Arrivals::notify_of_members() {
-  if (MUTANT(clients_get_no_member_list)) return;
   std::string hello;
   for (auto& [id, session] : sessions_) {
     if (!session.hears_members || session.notified >= hooks_.roster_revision()) continue;

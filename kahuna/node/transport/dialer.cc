@@ -31,7 +31,7 @@ Result<> Dialer::send(codec::FrameKind kind, ByteView payload) {
   Result<> sent = admits() ? connection_->send(kind, payload)
                            : fail(ErrorCode::kOverloaded,
                                   "the connection to node '" + name_ + "' is congested");
-  if (!MUTANT(peer_never_probed)) liveness_.on_use();  // refused too: it may be dead
+  liveness_.on_use();  // refused too: it may be dead
   return sent;
 }
 
@@ -40,11 +40,11 @@ bool Dialer::admits() {
       bound_->admits(host_.clock->now(), connection_->sent_bytes(), connection_->unsent_bytes()))
     return true;
   SOMETIMES(forwarded_requests_would_wait);
-  return MUTANT(forwarded_without_end);
+  return false;
 }
 
 void Dialer::probe() {
-  if (up_ && !MUTANT(peer_never_probed)) liveness_.on_use();
+  if (up_) liveness_.on_use();
 }
 
 void Dialer::hang_up() {
@@ -77,7 +77,7 @@ void Dialer::connect() {
 }
 
 bool Dialer::connect_by_relay() {
-  if (host_.clock->now() - down_since_ < kRelayAfter || MUTANT(cut_link_not_relayed)) return false;
+  if (host_.clock->now() - down_since_ < kRelayAfter) return false;
   const std::vector<const Dialer*> relays = hooks_.relays_for(*this);
   if (relays.empty()) return false;
   const Dialer& chosen = *relays[relay_attempts_++ % relays.size()];
@@ -115,7 +115,6 @@ void Dialer::begin(std::unique_ptr<Stream> stream, codec::FrameKind kind,
 
 void Dialer::check_direct_link() {
   SOMETIMES(peer_reached_through_a_relay);
-  if (MUTANT(relay_kept_for_ever)) return;
   const auto next_address = [this, turn = size_t{0}]() mutable {
     return addresses_[turn++ % addresses_.size()];
   };

@@ -29,7 +29,6 @@ void SignsOfLife::heard(NodeId peer) {
 
 void SignsOfLife::look() {
   arm();
-  if (MUTANT(silence_not_noticed)) return;
   std::vector<NodeId> lost;
   for (Peer& peer : peers_)
     if (++peer.silent == kSilentMax) lost.push_back(peer.node);

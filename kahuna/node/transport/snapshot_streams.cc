@@ -52,7 +52,7 @@ void SnapshotStreams::leadership_lost(PartitionId group) {
 }
 
 void SnapshotStreams::keep_members(const raft::Replica& leader) {
-  if (streams_.empty() || MUTANT(snapshots_go_on_to_strangers)) return;
+  if (streams_.empty()) return;
   const size_t gone = std::erase_if(streams_, [&](const auto& s) {
     return s->wanted.descriptor.id == leader.group() &&
            !leader.configuration().contains(s->wanted.to);
@@ -143,8 +143,6 @@ Result<> SnapshotStreams::begin(Stream& stream) {
   ASSIGN_OR_RETURN(auto marks, view->applied());
   auto mark = marks.find(group);
   stream.position = mark == marks.end() ? raft::kFoundingBase : mark->second;
-  if (MUTANT(snapshot_one_too_early) && stream.position.index > raft::kFoundingBase.index.next())
-    stream.position.index = stream.position.index.prev();
   stream.view = std::move(view);
   stream.horizon = std::max(engine_.kept().horizon, stream.wanted.horizon);
   stream.id = random_.next() | 1;
@@ -179,22 +177,10 @@ void SnapshotStreams::go_on(Stream& stream, uint64_t parts, const std::string& l
   stream.resend_at = clock_.now() + options_.raft.election_timeout_max;
 }
 
-// For a planted bug.
-static std::string_view without_log_time(std::string_view row, std::string_view value,
-                                         std::string& scratch) {
-  auto state = partition::read_state_value(value);
-  if (!state || row.front() != char(engine::RowKind::kState)) return value;
-  state->log_time = {};
-  partition::make_state_value(*state, scratch);
-  return scratch;
-}
-
 Result<SnapshotPart> SnapshotStreams::next_part(Stream& stream) {
-  const size_t bytes_max = MUTANT(snapshot_parts_as_set)
-                               ? options_.snapshot_part_bytes
-                               : stream.flight_limit.bytes() / kSnapshotPartsInFlight;
+  const size_t bytes_max = stream.flight_limit.bytes() / kSnapshotPartsInFlight;
   engine::WriteBatch rows;
-  std::string scratch, after = stream.last_row;
+  std::string after = stream.last_row;
   bool full = false;
   // By the horizon that the receiver is told: the engine's own may have moved meanwhile.
   engine::Superseded superseded({.horizon = stream.horizon, .revisions = engine_.kept().revisions},
@@ -219,8 +205,7 @@ Result<SnapshotPart> SnapshotStreams::next_part(Stream& stream) {
           if (full) return false;
           if (superseded.may_drop(row, value) && FAULT_POINT(view_leaves_out_superseded_rows))
             return true;
-          rows.put(row, MUTANT(snapshot_without_log_time) ? without_log_time(row, value, scratch)
-                                                          : value);
+          rows.put(row, value);
           stream.last_row.assign(row);
           return true;
         }));
@@ -261,7 +246,7 @@ uint64_t SnapshotStreams::bytes_per_second(PartitionId group) const {
   const uint64_t usual = options_.log_keep_bytes + options_.flush_bytes;
   CHECK_LT(usual, most);  // fitted()
   const uint64_t log = std::clamp(hooks_.log_bytes(group), usual, most);
-  if (log == usual || MUTANT(snapshots_do_not_hurry)) return options_.snapshot_bytes_per_second;
+  if (log == usual) return options_.snapshot_bytes_per_second;
   SOMETIMES(snapshot_hurries);
   const uint64_t percent = 100 + (kHurryMax - 1) * 100 * (log - usual) / (most - usual);
   return std::max<uint64_t>(options_.snapshot_bytes_per_second * percent / 100, 1);
@@ -394,7 +379,7 @@ void SnapshotStreams::on_timer() {
     if (stream.timed) stream.flight_limit.waits(now);
     if (stream.written > 0 && stream.sent > stream.written) SOMETIMES(snapshot_stream_resumes);
     go_on(stream, stream.written, stream.written_row);
-    stream.again |= waits && !MUTANT(snapshot_patience_begins_anew);
+    stream.again |= waits;
     ++at;
   }
   begin_due();

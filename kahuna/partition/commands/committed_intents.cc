@@ -41,7 +41,7 @@ Result<std::optional<Answer>> resolved_key(StateMachine& state, std::string_view
 
 Result<std::optional<Answer>> read_committed(StateMachine& state, const Query& query,
                                              const Intent& intent) {
-  if (query.at < intent.commit && !MUTANT(committed_intent_shows_too_early)) {
+  if (query.at < intent.commit) {
     ASSIGN_OR_RETURN(Answer earlier, read_version(state, query));
     return earlier;
   }

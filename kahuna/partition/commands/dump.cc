@@ -71,7 +71,6 @@ Result<> add_history(DumpPage& page, const DumpRequest& request,
       }
       rows.add(position, head);
       below = head.version;
-      if (MUTANT(backup_history_has_the_newest_only)) break;
     }
     if (page.below) break;
   }
@@ -191,7 +190,6 @@ Result<DumpPage> dump_page(StateMachine& machine, const DumpRequest& request, Ti
       return false;
     }
     page.read_bytes += kDumpedRecordBytes + position.size() + head.value.size();
-    if (!head.alive && !page.is_whole && MUTANT(incremental_backup_lacks_deletions)) return true;
     const bool is_wanted =
         page.is_whole || head.version > request.since || (head.alive && head.fields.deadline);
     if (is_wanted && head.revision.value() >= 0) rows.add(position, head);
@@ -223,7 +221,7 @@ Result<Answer> read_dump(StateMachine& state, const Query& query) {
   Answer answer;
   const PositionRange range{page.from, page.below ? page.next + '\0' : page.next};
   const auto* intent = state.transactions().blocker_of(range, query.at);
-  if (intent && !MUTANT(backup_passes_over_intents)) {
+  if (intent) {
     answer.blocked_read = std::make_unique<BlockedRead>(
         BlockedRead{encode_intent_owner(intent->first, intent->second), query});
     return answer;

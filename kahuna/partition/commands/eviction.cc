@@ -39,9 +39,8 @@ void prefetch_evict(const CommandView& command, StateMachine& state) {
 
 Result<Reply> apply_evict(const CommandView& command, Change& change) {
   const auto body = Body<usage::Evict>::read(command.body);
-  if (!MUTANT(reads_stay_with_their_leader))
-    for (const usage::Read* read : all((*body)->reads()))
-      change.note_read_of_leader({read->hash(), read->at_ms()});
+  for (const usage::Read* read : all((*body)->reads()))
+    change.note_read_of_leader({read->hash(), read->at_ms()});
   Reply reply{.revision = Revision(0)};
   if (change.log_time().value() > (*body)->deadline()) return reply;
   for (const usage::Victim* victim : all((*body)->victims())) {

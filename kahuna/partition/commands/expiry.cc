@@ -33,8 +33,6 @@ Result<Reply> apply_extend(const CommandView& command, Change& change) {
   if ((*body)->events()) change.note_events(change.position(), view_of((*body)->events()));
   Fields fields = found->fields;
   fields.deadline = ttl_ms > 0 ? deadline_of(ttl_ms, change) : LogTime();
-  if (MUTANT(extension_only_shortens) && found->fields.deadline && fields.deadline)
-    fields.deadline = std::min(fields.deadline, found->fields.deadline);
   change.change_fields(change.position(), *found, fields);
   reply.outcome = Outcome::kDone;
   reply.version = change.version();
@@ -100,23 +98,22 @@ Result<Reply> apply_expire(const CommandView& command, Change& change) {
                                each->bytes()->size());
     if (!change.owns(position) || !position.ends_with('\x01')) continue;
     // Its intent is resolved first, and the partition then schedules the expiry again.
-    if (change.transactions().find(position) && !MUTANT(expiry_passes_over_intents)) continue;
+    if (change.transactions().find(position)) continue;
     ASSIGN_OR_RETURN(const Head* found, change.newest(position));
     if ((*body)->drops()) {
-      const bool held = found->alive && is_lock(position) && !MUTANT(held_lock_dropped);
+      const bool held = found->alive && is_lock(position);
       if (!held && found->revision.value() >= 0) change.forget(position, *found, {});
       continue;
     }
     const LogTime deadline = found->fields.deadline;
-    const bool over = deadline && (change.log_time() > deadline || MUTANT(keys_expire_early));
-    if (!over && !(found->alive && MUTANT(expiry_takes_rewritten_key))) {
+    const bool over = deadline && change.log_time() > deadline;
+    if (!over) {
       SOMETIMES(key_rewritten_before_it_expired);
       continue;
     }
     if (!found->alive) {
       const Timestamp horizon((*body)->horizon());
-      if (found->version <= horizon || MUTANT(deleted_keys_forgotten_under_snapshots))
-        change.forget(position, *found, horizon);
+      if (found->version <= horizon) change.forget(position, *found, horizon);
       continue;
     }
     if (found->fields.type == kKeyspaceType) {
@@ -136,10 +133,6 @@ Result<Reply> apply_expire(const CommandView& command, Change& change) {
       continue;
     }
     SOMETIMES(key_expires);
-    if (MUTANT(expiry_comes_late) && deadline.value() % 2 == 1) {
-      change.change_fields(position, *found, {.deadline = LogTime(deadline.value() + 3001)});
-      continue;
-    }
     const Brief brief{change.level() >= kPrefixRetentionLevel ? each->is_brief() : uint8_t{0}};
     if (brief == Brief::kYes ||
         (brief == Brief::kIfOfRedis && is_of_redis(found->fields, found->value)))

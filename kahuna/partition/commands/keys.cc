@@ -18,10 +18,8 @@ namespace kahuna::partition {
 namespace {
 
 Result<bool> conditions_hold(const CommandView& command, const Head& head, Change& change) {
-  bool present = head.alive;
-  if (MUTANT(nx_ignores_tombstone)) present = head.revision.value() >= 0;
   if (command.if_exists && !head.alive) return false;
-  if (command.if_absent && present) return false;
+  if (command.if_absent && head.alive) return false;
   if (command.if_revision && *command.if_revision != head.revision) return false;
   // An empty comparand matches a missing key as well as an empty value.
   if (!command.if_value) return true;
@@ -50,10 +48,9 @@ Result<Reply> put(const CommandView& command, Change& change, const keys::Put* o
     return unchanged(Outcome::kNotSet, *found);
   }
   Fields fields{.type = type_written(options && options->flushable(), change)};
-  const bool keeps_ttl = (options && options->keep_ttl()) || MUTANT(overwrite_keeps_the_deadline);
+  const bool keeps_ttl = options && options->keep_ttl();
   if (keeps_ttl && has_expiring_fields(*found, change)) return refuse_expiring_fields(*found);
-  if (keeps_ttl && found->alive && !MUTANT(keep_ttl_ignored))
-    fields.deadline = found->fields.deadline;
+  if (keeps_ttl && found->alive) fields.deadline = found->fields.deadline;
   if (options && options->lease() != 0) {
     if (is_attachment_void(change, options->lease(), options->place(),
                            Watermark(options->attached()))) {
@@ -171,7 +168,7 @@ Result<Reply> apply_flush(const CommandView& command, Change& change) {
   ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
   // Older programs left no mark, but every collection is flushable.
   if (found->alive && found->fields.type != kFlushableType &&
-      !MUTANT(redis_flush_takes_native_keys) && !found->value.starts_with(kCollectionBegin))
+      !found->value.starts_with(kCollectionBegin))
     return unchanged(Outcome::kNotSet, *found);
   return apply_delete(command, change);
 }

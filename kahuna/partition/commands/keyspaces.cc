@@ -156,8 +156,7 @@ Result<Reply> apply_keyspace(const CommandView& command, Change& change) {
     return Reply{.outcome = Outcome::kBusy};
   }
   const OperationId& id = command.operation;
-  const bool is_once =
-      request->what != keyspace::Request::What::kRenew && !MUTANT(keyspace_executes_repeats);
+  const bool is_once = request->what != keyspace::Request::What::kRenew;
   const auto executed = is_once ? change.executed(id) : std::nullopt;
   if (executed) {
     // Another size: the client has used the id for another kind of command.

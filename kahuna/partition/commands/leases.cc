@@ -69,8 +69,7 @@ Reply granted(uint64_t ttl_ms, const Change& change) {
 // The command's lease; null: there is none.
 Result<const Head*> live_lease(const CommandView& command, Change& change) {
   ASSIGN_OR_RETURN(const Head* found, change.newest(lease_position(command.key)));
-  return found->alive && (!is_ended(*found) || MUTANT(ended_lease_counts_as_living)) ? found
-                                                                                     : nullptr;
+  return found->alive && !is_ended(*found) ? found : nullptr;
 }
 
 template <class Table>
@@ -85,10 +84,10 @@ Result<> validate_body(const CommandView& command) {
 }  // namespace
 
 bool is_attachment_void(Change& change, uint64_t lease, uint64_t place, Watermark attached) {
-  const bool is_closed = change.level() >= kDetachLevel && !MUTANT(closed_place_takes_writes) &&
-                         change.was_executed(lease, place | kClosedPlace);
+  const bool is_closed =
+      change.level() >= kDetachLevel && change.was_executed(lease, place | kClosedPlace);
   const bool ended = is_closed || change.was_executed(lease, place) || attached < change.floor();
-  return ended && !MUTANT(writes_under_an_ended_lease);
+  return ended;
 }
 
 // Ends a lease whose time to live has run out.
@@ -121,8 +120,7 @@ Result<Reply> apply_renew(const CommandView& command, Change& change) {
   Lease lease = read<Lease>(found->value);
   if (const uint64_t ttl_ms = (*Body<leases::Grant>::read(command.body))->ttl_ms(); ttl_ms > 0)
     lease.ttl_ms = ttl_ms;
-  const LogTime deadline =
-      MUTANT(lease_not_renewed) ? found->fields.deadline : deadline_of(lease.ttl_ms, change);
+  const LogTime deadline = deadline_of(lease.ttl_ms, change);
   change.put_copy(lease_position(command.key), *found, bytes_of(lease), fields_of(deadline));
   return granted(lease.ttl_ms, change);
 }
@@ -151,9 +149,7 @@ Result<Reply> apply_attach(const CommandView& command, Change& change) {
   ASSIGN_OR_RETURN(const Head* found, live_lease(command, change));
   if (!found) return no_lease();
   Lease lease = read<Lease>(found->value);
-  const Fields fields = MUTANT(attach_renews_the_lease)
-                            ? fields_of(deadline_of(lease.ttl_ms, change))
-                            : found->fields;
+  const Fields fields = found->fields;
   const auto body = Body<leases::Attach>::read(command.body);
   const std::string position = attachment_position(command.key, view_of((*body)->key()));
   const Head lease_head = *found;
@@ -285,7 +281,7 @@ Result<> validate_drop(const CommandView& command) {
 Result<Reply> apply_drop(const CommandView& command, Change& change) {
   ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
   const uint64_t lease = (*Body<leases::Drop>::read(command.body))->lease();
-  const bool its = found->fields.lease == lease || MUTANT(lease_takes_keys_of_others);
+  const bool its = found->fields.lease == lease;
   if (!found->alive || !its) {
     SOMETIMES(key_left_its_lease);
     return Reply{.outcome = Outcome::kNotFound, .revision = found->revision};

@@ -59,9 +59,7 @@ std::string write_holders(const std::vector<Holder>& holders, std::optional<LogT
 Result<std::vector<Holder>> holders_of(const Head& found, const Change& change) {
   std::vector<Holder> holders;
   if (found.alive) holders = read_holders(found.value);
-  std::erase_if(holders, [&](const Holder& each) {
-    return change.log_time() > each.deadline || MUTANT(lock_taken_from_its_holder);
-  });
+  std::erase_if(holders, [&](const Holder& each) { return change.log_time() > each.deadline; });
   return holders;
 }
 
@@ -185,8 +183,7 @@ Result<Reply> apply_lock(const CommandView& command, Change& change) {
                  .revision = found->revision,
                  .body = "this owner shares the lock: unlock it first"};
   }
-  const bool fits =
-      holders.empty() || (wanted.shared() && holders.front().shared) || MUTANT(lock_given_to_two);
+  const bool fits = holders.empty() || (wanted.shared() && holders.front().shared);
   if (!fits || attempt == LockAttempt::kBehind) {
     const bool waits = attempt != LockAttempt::kOnly;
     return Reply{.outcome = waits ? Outcome::kWaits : Outcome::kNotSet,
@@ -228,12 +225,8 @@ Result<Reply> apply_lock_renew(const CommandView& command, Change& change) {
     return Reply{.outcome = holders.empty() ? Outcome::kNotFound : Outcome::kNotSet,
                  .revision = found->revision,
                  .version = found->version};
-  if (!MUTANT(lock_not_renewed)) own->deadline = deadline_of((*body)->ttl_ms(), change);
+  own->deadline = deadline_of((*body)->ttl_ms(), change);
   Reply reply = granted(*own, change);
-  if (MUTANT(lock_not_renewed))
-    reply.body = make_body([&](auto& builder) {
-      return locks::CreateGranted(builder, (*body)->ttl_ms(), own->shared);
-    });
   write(change, change.position(), *found, found->revision, holders);
   return reply;
 }
@@ -249,12 +242,11 @@ Result<Reply> apply_unlock(const CommandView& command, Change& change) {
   if (holders.empty()) return reply;
   if ((*body)->owner()) {
     const auto own = find_owner(holders, view_of((*body)->owner()));
-    if (own == holders.end() && !MUTANT(unlock_by_another_owner)) {
+    if (own == holders.end()) {
       reply.outcome = Outcome::kNotSet;
       return reply;
     }
-    if (own != holders.end()) holders.erase(own);
-    if (MUTANT(unlock_by_another_owner)) holders.clear();
+    holders.erase(own);
   } else {
     holders.clear();
   }
@@ -267,10 +259,7 @@ Result<Reply> apply_unlock(const CommandView& command, Change& change) {
 void end_holders(Change& change, std::string_view position, const Head& found) {
   SOMETIMES(lock_expires);
   std::vector<Holder> holders = read_holders(found.value);
-  std::erase_if(holders, [&](const Holder& each) {
-    return change.log_time() >
-           (MUTANT(sharers_expire_with_the_first) ? found.fields.deadline : each.deadline);
-  });
+  std::erase_if(holders, [&](const Holder& each) { return change.log_time() > each.deadline; });
   write(change, position, found, found.revision, holders);
 }
 

@@ -75,7 +75,7 @@ std::optional<SequenceValues> take(SequenceState& state, uint64_t count, bool as
   if (left < count && !(as_many && left > 0)) {
     if (!state.cycle) return std::nullopt;
     SOMETIMES(sequence_restarts);
-    state.next = state.increment > 0 || MUTANT(cycle_begins_at_the_minimum) ? state.min : state.max;
+    state.next = state.increment > 0 ? state.min : state.max;
     state.exhausted = false;
     left = room();
     if (left < count && !as_many) return std::nullopt;
@@ -104,8 +104,7 @@ std::optional<SequenceState> read_sequence(std::string_view value) {
 std::string write_sequence(const SequenceState& state) {
   return make_body([&](auto& builder) {
     return sequences::CreateSequence(builder, state.increment, state.min, state.max, state.cycle,
-                                     state.gapless, state.next,
-                                     state.exhausted && !MUTANT(sequence_repeats_its_last_number));
+                                     state.gapless, state.next, state.exhausted);
   });
 }
 std::string write_values(const SequenceValues& values) {
@@ -197,7 +196,7 @@ Result<Reply> apply_sequence_next(const CommandView& command, Change& change) {
   if (!found->alive) return Reply{.outcome = Outcome::kNotFound, .revision = found->revision};
   const Head sequence = *found;
   std::string kept_at;
-  if (!next.idempotency.empty() && !MUTANT(idempotency_ignored)) {
+  if (!next.idempotency.empty()) {
     kept_at = idempotency_position(change.position(), next.idempotency);
     ASSIGN_OR_RETURN(const Head* known, change.newest(kept_at));
     // Values of an earlier sequence of this name are void. Revisions restart after a purge.
@@ -215,7 +214,6 @@ Result<Reply> apply_sequence_next(const CommandView& command, Change& change) {
   SequenceState state = read_sequence(sequence.value).value_or(SequenceState());
   const auto values = take(state, next.count, next.as_many);
   if (!values) return unfit(sequence, kSequenceExhaustedText);
-  if (MUTANT(sequence_reserves_too_little) && next.as_many) state.next -= state.increment;
   const std::string body = write_values(*values);
   const Revision revision = write(change, sequence, state);
   if (!kept_at.empty()) {

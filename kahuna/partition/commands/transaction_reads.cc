@@ -239,7 +239,7 @@ Result<Answer> read_check(StateMachine& state, const Query& query) {
       continue;
     }
     if (intent) SOMETIMES(check_meets_an_intent);
-    if (intent && !MUTANT(check_passes_over_intents)) return blocked_by(*intent, query);
+    if (intent) return blocked_by(*intent, query);
     if (Timestamp(read->at()) < state.purged()) holds = false;
     if (read->has_sum()) {
       ASSIGN_OR_RETURN(sum,

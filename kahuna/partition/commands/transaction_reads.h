@@ -37,8 +37,7 @@ inline bool is_same_record(const StateMachine::Seen& record, const auto& read,
   if (read.revision() > kAnyRevision &&
       read.revision() != (record.alive ? record.revision.value() : -1))
     return false;
-  if (read.identity() == 0 || level < kIdentityLevel || MUTANT(validation_ignores_fields))
-    return true;
+  if (read.identity() == 0 || level < kIdentityLevel) return true;
   return read.identity() == record.identity;
 }
 

@@ -170,8 +170,7 @@ Reply replayed(Reply reply) {
 // Whether the newest record is the one that was read, and existed at the read's time.
 bool is_as_read(std::string_view position, const Head& newest, const auto& read,
                 const Change& change) {
-  const uint64_t at = MUTANT(ties_counted_as_older) ? read.at() | 1 : read.at();
-  return newest.version.value() <= at &&
+  return newest.version.value() <= read.at() &&
          is_same_record(change.seen(position, newest), read, change.level());
 }
 
@@ -196,8 +195,6 @@ Result<Revision> write(Change& change, const std::string& position, std::string_
   if (keeps != Keeps::kValue) fields.type = type_written(flushable, change);
   if (keeps == Keeps::kNewLease) fields.lease = lease;
   if (ttl_ms > 0) fields.deadline = deadline_of(ttl_ms, change);
-  if (MUTANT(extended_update_leaves_its_lease) && keeps != Keeps::kValue && ttl_ms > 0)
-    fields.lease = 0;
   if (keeps != Keeps::kValue) return change.put_copy(position, *found, value, fields);
   if (!found->alive) return Revision();
   change.change_fields(position, *found, fields);
@@ -271,12 +268,12 @@ Result<std::optional<Reply>> check_conflicts(const txn::Transaction& transaction
   size_t rows = kRowsMax;
   for (const txn::Read* read : all(transaction.reads())) {
     if (Timestamp(read->at()) < change.purged()) return aborted();
-    if (read->has_sum() && !MUTANT(ranges_not_validated)) {
+    if (read->has_sum()) {
       const bool has_identities = read->identity() != 0 && change.level() >= kIdentityLevel;
       ASSIGN_OR_RETURN(const uint64_t sum, change.sum_of(range_of(*read), rows, has_identities));
       if (rows == 0) return blocked_by_itself();
       if (sum != read->sum()) return conflict_at(view_of(read->from()));
-    } else if (read->to() && !MUTANT(ranges_not_validated)) {
+    } else if (read->to()) {
       ASSIGN_OR_RETURN(const bool unchanged,
                        change.is_unchanged(range_of(*read), Timestamp(read->at()), rows));
       if (!unchanged) return conflict_at(view_of(read->from()));
@@ -286,7 +283,7 @@ Result<std::optional<Reply>> check_conflicts(const txn::Transaction& transaction
       if (!fence_holds(*read, lock->value, change.log_time())) return aborted();
     } else if (!read->to()) {
       ASSIGN_OR_RETURN(const Head* found, change.newest(std::string(view_of(read->from()))));
-      if (!is_as_read(view_of(read->from()), *found, *read, change) && !MUTANT(reads_not_validated))
+      if (!is_as_read(view_of(read->from()), *found, *read, change))
         return conflict_at(view_of(read->from()));
     }
   }
@@ -296,8 +293,7 @@ Result<std::optional<Reply>> check_conflicts(const txn::Transaction& transaction
     if (Timestamp(write->at()) < change.purged()) return aborted();
     const std::string position = position_of(view_of(write->key()));
     ASSIGN_OR_RETURN(const Head* found, change.newest(position));
-    if (!is_as_read(position, *found, *write, change) && !MUTANT(writes_without_at))
-      return conflict_at(position);
+    if (!is_as_read(position, *found, *write, change)) return conflict_at(position);
   }
   return std::nullopt;
 }
@@ -340,8 +336,7 @@ Result<bool> needs_expiry(const txn::Transaction& transaction, Change& change) {
 
 // The recorded outcome, or why it can no longer be known; nullopt: the transaction is open.
 std::optional<Reply> known(const OperationId& id, Change& change) {
-  if (const auto reply = change.executed(id); reply && !MUTANT(dedup_ignored))
-    return replayed(*reply);
+  if (const auto reply = change.executed(id); reply) return replayed(*reply);
   const TransactionRecord* record = change.transactions().record(name_of(id));
   if (record && record->verdict == Verdict::kUndecided) return std::nullopt;
   if (record) {
@@ -349,16 +344,16 @@ std::optional<Reply> known(const OperationId& id, Change& change) {
     if (record->verdict == Verdict::kCommitted) reply.revision = kThisRun;
     return replayed(std::move(reply));
   }
-  if (change.is_too_old(id) && !MUTANT(floor_ignored)) return too_old();
+  if (change.is_too_old(id)) return too_old();
   return std::nullopt;
 }
 
 // Whether none of these operations can have run.
 bool are_new(const std::vector<const txn::StoredReceipt*>& receipts, const Change& change) {
-  return MUTANT(receipts_not_checked) || std::ranges::none_of(receipts, [&](const auto* receipt) {
-           const OperationId id = operation_in(*receipt->id());
-           return change.executed(id) || change.is_too_old(id) || id.birth > change.stamp();
-         });
+  return std::ranges::none_of(receipts, [&](const auto* receipt) {
+    const OperationId id = operation_in(*receipt->id());
+    return change.executed(id) || change.is_too_old(id) || id.birth > change.stamp();
+  });
 }
 
 void remember_all(const std::vector<const txn::StoredReceipt*>& receipts, Timestamp at,
@@ -391,11 +386,9 @@ TransactionRecord new_record(const OperationId& id, const txn::Prepare& prepare,
 Result<> write_intent(Change& change, const std::string& position, const Intent& intent) {
   RETURN_IF_ERROR(write(change, position, intent.value, intent.deletes, intent.ttl_ms, intent.keeps,
                         intent.flushable, intent.lease));
-  if (!intent.events.empty() && !MUTANT(intent_loses_its_events))
-    change.note_events(position, intent.events);
+  if (!intent.events.empty()) change.note_events(position, intent.events);
   for (const LaterWrite& each : intent.later) {
     SOMETIMES(intent_has_several_writes);
-    if (MUTANT(intent_loses_later_writes)) break;
     change.keep_earlier_writes();
     RETURN_IF_ERROR(write(change, position, each.value, each.deletes, each.ttl_ms, each.keeps,
                           intent.flushable));
@@ -421,7 +414,6 @@ Result<> resolve(Change& change, const std::string& position, const OperationId&
     ASSIGN_OR_RETURN(const Head* found, change.newest(position));
     // The key was not written since Prepare, unless a coordinator names invalid timestamps.
     if (found->version <= commit) RETURN_IF_ERROR(write_intent(change, position, its));
-    if (MUTANT(expiry_lost_under_intent)) return {};
   } else {
     SOMETIMES(intent_is_dropped);
   }
@@ -437,7 +429,7 @@ Result<> resolve(Change& change, const std::string& position, const OperationId&
 Fields kept_fields(Fields found, Keeps keeps) {
   if (keeps == Keeps::kNothing || keeps == Keeps::kNewLease) return {};
   if (keeps == Keeps::kValue || keeps == Keeps::kLease) found.deadline = {};
-  if (keeps == Keeps::kDeadline && !MUTANT(kept_ttl_keeps_the_lease)) found.lease = 0;
+  if (keeps == Keeps::kDeadline) found.lease = 0;
   return found;
 }
 
@@ -572,7 +564,7 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
         !usable && change.level() >= kUniqueVersionsLevel)
       return refuse_for_good(std::move(usable.error().text), change);
     ASSIGN_OR_RETURN(const bool is_met, holds_with_pages(*condition, *found, change));
-    held = (held || MUTANT(only_the_last_condition_counts)) && is_met;
+    held = held && is_met;
   }
   const auto* steps = held ? transaction.then() : transaction.otherwise();
   ASSIGN_OR_RETURN(const size_t bytes, result_bytes(steps, change));
@@ -626,7 +618,7 @@ Result<Reply> apply_prepare(const CommandView& command, Change& change) {
   for (const txn::Write* write : all(body->writes()))
     if (!change.owns(writes.emplace_back(position_of(view_of(write->key())), write).first))
       return Reply{.outcome = Outcome::kOutOfRange};
-  if (names_anchor && !MUTANT(late_anchor_prepared))
+  if (names_anchor)
     if (auto outcome = known(id, change)) {
       if (outcome->outcome == Outcome::kTooOld) return *std::move(outcome);
       const bool done = outcome->outcome == Outcome::kDone;
@@ -643,8 +635,7 @@ Result<Reply> apply_prepare(const CommandView& command, Change& change) {
   for (const auto& [position, write] : writes) {
     ASSIGN_OR_RETURN(const Head* found, change.newest(position));
     const bool purged = Timestamp(write->at()) < change.purged();
-    if ((purged || !is_as_read(position, *found, *write, change)) && !MUTANT(prepares_without_at))
-      return conflict_at(position);
+    if (purged || !is_as_read(position, *found, *write, change)) return conflict_at(position);
     if (has_lost_its_lease(*write, change)) return conflict_at(position);
   }
   for (auto& [position, write] : writes) {
@@ -660,7 +651,7 @@ Result<Reply> apply_prepare(const CommandView& command, Change& change) {
                   .version = change.version(),
                   .since = change.log_time(),
                   .deletes = write->deletes(),
-                  .ttl_ms = MUTANT(intent_loses_its_ttl) ? 0 : write->ttl_ms(),
+                  .ttl_ms = write->ttl_ms(),
                   .keeps = is_patch ? Keeps::kNothing : Keeps(write->keeps()),
                   .value = text_of(write->value()),
                   .flushable = type_written(write->flushable(), change) != 0,
@@ -695,18 +686,16 @@ Result<Reply> apply_decide(const CommandView& command, Change& change) {
       (*body)->of() != nullptr;  // requests of others concern the run alone
   const auto run = known(id, change);
   const bool lost = run && run->outcome != Outcome::kDone;
-  if (run && !(lost && records_outcome) &&
-      !(run->outcome == Outcome::kTooOld && MUTANT(commit_from_absence)))
-    return *run;
+  if (run && !(lost && records_outcome)) return *run;
   const TransactionRecord* found = change.transactions().record(name_of(id));
   if (!found) SOMETIMES(transaction_aborted_before_it_is_prepared);
   Timestamp commit((*body)->commit());
-  if (lost || (!found && !MUTANT(commit_from_absence))) commit = {};
+  if (lost || !found) commit = {};
   std::optional<Reply> outcome;
   if (records_outcome) {
     outcome = known(operation_in(*(*body)->of()), change);
     if (outcome) SOMETIMES(earlier_run_has_ended_the_transaction);
-    if (outcome && !MUTANT(every_run_counts)) commit = {};
+    if (outcome) commit = {};
   }
   const auto receipts = receipts_in((*body)->receipts(), command.level);
   if (!are_new(receipts, change)) commit = {};
@@ -717,7 +706,7 @@ Result<Reply> apply_decide(const CommandView& command, Change& change) {
   if (records_outcome && !outcome) change.remember(operation_in(*(*body)->of()), reply);
   if (commit) reply.body = summary_in(view_of((*body)->note()));
   if (commit) reply.revision = kThisRun;
-  if (!run && (found || !MUTANT(abort_without_a_record_is_forgotten))) change.remember(reply);
+  if (!run) change.remember(reply);
   if (found && !run) {
     std::string position;
     for (const std::string& key : found->keys) {
@@ -774,8 +763,7 @@ Result<Reply> apply_txn_forget(const CommandView& command, Change& change) {
   const auto body = Body<txn::Forget>::read(command.body);
   if (!(*body)->transactions()) return Reply();
   for (const Bytes* position : {(*body)->first(), (*body)->last()})
-    if (position && !change.owns(view_of(position)) && !MUTANT(forgets_keys_that_were_split_off))
-      return Reply{.outcome = Outcome::kOutOfRange};
+    if (position && !change.owns(view_of(position))) return Reply{.outcome = Outcome::kOutOfRange};
   for (const txn::Id* each : *(*body)->transactions()) {
     const TransactionName name = name_of(operation_in(*each));
     const TransactionRecord* record = change.transactions().record(name);

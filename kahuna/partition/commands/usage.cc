@@ -235,7 +235,7 @@ Result<UsagePage> measure_prefixes(PrefixSizes& sizes, const Caches::Partition& 
 std::unique_ptr<BlockedRead> block_on_intent(const Transactions& transactions,
                                              const PositionRange& page, Query query) {
   const auto* blocker = transactions.blocker_of(page, query.last_intent);
-  if (!blocker || MUTANT(usage_passes_over_intents)) return nullptr;
+  if (!blocker) return nullptr;
   if (query.last_intent == kLatest) {
     query.last_intent = {};
     for (const auto& [position, intent] : transactions.intents())

@@ -6,7 +6,6 @@
 
 #include "runtime/append.h"
 #include "runtime/check.h"
-#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/txn_generated.h"
 
@@ -54,7 +53,7 @@ uint64_t read_little(std::string_view bytes, size_t at) {
 }
 // Rows that members of the first release can read.
 bool is_first(SemanticLevel level) {
-  return level <= kFirstSemanticLevel && !MUTANT(rows_of_a_newer_level);
+  return level <= kFirstSemanticLevel;
 }
 char kind_byte(RowKind kind) {
   return char(kind);
@@ -114,13 +113,12 @@ std::vector<engine::RowRange> rows_of(const Descriptor& descriptor) {
   std::string state = make_state_row(descriptor.id);
   std::vector<engine::RowRange> ranges;
   ranges.emplace_back(rows_from(RowKind::kRecord, descriptor.start), std::move(records_end));
-  if (!MUTANT(snapshot_without_intents))
-    for (const RowKind kind : {RowKind::kIntent, RowKind::kTransaction})
-      ranges.emplace_back(rows_from(kind, descriptor.start),
-                          descriptor.end.empty() ? std::string(1, char(uint8_t(kind) + 1))
-                                                 : rows_from(kind, descriptor.end));
+  for (const RowKind kind : {RowKind::kIntent, RowKind::kTransaction})
+    ranges.emplace_back(rows_from(kind, descriptor.start),
+                        descriptor.end.empty() ? std::string(1, char(uint8_t(kind) + 1))
+                                               : rows_from(kind, descriptor.end));
   ranges.push_back(reply_rows_of(descriptor));
-  if (!MUTANT(snapshot_without_operations)) ranges.push_back(operations_rows_of(descriptor.id));
+  ranges.push_back(operations_rows_of(descriptor.id));
   ranges.emplace_back(state, state + '\0');
   std::string members = make_members_row(descriptor.id);
   ranges.emplace_back(members, members + '\0');
@@ -129,7 +127,7 @@ std::vector<engine::RowRange> rows_of(const Descriptor& descriptor) {
   std::string horizon = make_horizon_row(descriptor.id);
   ranges.emplace_back(horizon, horizon + '\0');
   std::string merges = make_merges_row(descriptor.id);
-  if (!MUTANT(snapshot_without_merges)) ranges.emplace_back(merges, merges + '\0');
+  ranges.emplace_back(merges, merges + '\0');
   return ranges;
 }
 

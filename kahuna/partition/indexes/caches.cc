@@ -51,8 +51,8 @@ bool Caches::Cache::may_take(std::string_view position, const Head& head) const 
   if (bound.empty() && !is_of_redis(head.fields, head.value)) return false;  // CCH2
   return std::ranges::all_of(nested, [&](const Cache* each) {
     if (each->policy == EvictionPolicy::kAllKeysLru || !each->covers(position)) return true;
-    if (each->policy == EvictionPolicy::kNone) return MUTANT(eviction_ignores_a_nested_quota);
-    return head.fields.deadline || MUTANT(volatile_policy_takes_any_key);
+    if (each->policy == EvictionPolicy::kNone) return false;
+    return bool(head.fields.deadline);
   });
 }
 
@@ -91,7 +91,7 @@ bool Caches::covers(std::string_view position) const {
 }
 
 uint64_t Caches::rank_of_read(const Cache& cache, std::string_view position) const {
-  if (cache.policy == EvictionPolicy::kVolatileTtl || MUTANT(eviction_ignores_reads)) return 0;
+  if (cache.policy == EvictionPolicy::kVolatileTtl) return 0;
   return read_times_->find(hash64(as_bytes(position))) << kVersionBitsBelowMs;
 }
 

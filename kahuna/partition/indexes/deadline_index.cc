@@ -40,9 +40,7 @@ void DeadlineIndex::Changes::note(std::string_view position, LogTime saved, LogT
 LogTime DeadlineIndex::deadline_in(std::string_view position, const Fields& fields) const {
   if (set_ == DeadlineSet::kAll) return fields.deadline;
   const bool is_held = fields.type != 0 && fields.deadline > kLeaseEnded;  // tombstones lack a type
-  return is_held && is_lock_or_lease(position) && !MUTANT(urgent_deadlines_not_saved)
-             ? fields.deadline
-             : LogTime();
+  return is_held && is_lock_or_lease(position) ? fields.deadline : LogTime();
 }
 
 std::string DeadlineIndex::row(LogTime deadline, std::string_view position) const {
@@ -57,7 +55,7 @@ void DeadlineIndex::put(PartitionId id, LogTime deadline, std::string_view posit
 
 void DeadlineIndex::on_write(std::string_view position, const Fields& before, const Fields& after) {
   const LogTime was = deadline_in(position, before), is = deadline_in(position, after);
-  if (was != is && !MUTANT(deadlines_not_saved)) unsaved_.note(position, was, is);
+  if (was != is) unsaved_.note(position, was, is);
 }
 
 void DeadlineIndex::rebuild(std::string_view position, const Fields& fields,
@@ -84,7 +82,7 @@ Result<bool> DeadlineIndex::split(const Descriptor& child, LogTime time, size_t 
   const auto assign = [&](std::string_view position, LogTime deadline) {
     if (descriptor_.contains(position))
       put(descriptor_.id, deadline, position, batch);
-    else if (child.contains(position) && !MUTANT(child_lacks_its_deadlines))
+    else if (child.contains(position))
       put(child.id, deadline, position, batch);
   };
   size_t read = 0;

@@ -58,7 +58,7 @@ Result<> Derived::load(Index applied, Timestamp version) {
   } else {
     const auto [from, to] = rows_of(descriptor_).front();
     ASSIGN_OR_RETURN(const bool has_records, engine_.first(from, to, row, value));
-    const bool is_complete = !has_records || MUTANT(derived_rows_taken_for_complete);
+    const bool is_complete = !has_records;
     now_ = {is_complete, is_complete};
     names.trust.epoch =
         hash64(as_bytes(make_number_value(applied.value())), descriptor_.id.value());

@@ -47,7 +47,7 @@ void KeyCounts::append(std::string start, bool is_empty) {
 KeyCounts KeyCounts::split(const std::string& start) {
   if (!chunks_.contains(start)) {
     Chunk& divided = std::prev(chunks_.upper_bound(start))->second;
-    if (divided.records > 0 && !MUTANT(split_keeps_the_counts)) divided.is_counted = false;
+    if (divided.records > 0) divided.is_counted = false;
     chunks_[start] = {.is_counted = divided.is_counted};
   }
   KeyCounts right(chunk_records_);
@@ -63,8 +63,7 @@ void KeyCounts::on_write(std::string_view position, const Head& before, const He
   const int records = int{after.revision.value() >= 0} - int{before.revision.value() >= 0};
   if (keys == 0 && records == 0) return;
   Chunk& chunk = std::prev(chunks_.upper_bound(position))->second;
-  if (!after.alive && !MUTANT(skipped_chunk_hides_a_deletion))
-    chunk.deleted = std::max(chunk.deleted, after.version);
+  if (!after.alive) chunk.deleted = std::max(chunk.deleted, after.version);
   if (!chunk.is_counted) return;
   if (is_listed(position)) {
     chunk.keys += keys;

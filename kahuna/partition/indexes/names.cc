@@ -138,7 +138,7 @@ void Names::put(const Change& change, engine::WriteBatch& batch) const {
   }
   batch.remove(row);
   row.front() = static_cast<char>(RowKind::kDeadNames);
-  if (!MUTANT(dead_names_not_saved)) batch.put(row, make_number_value(change.version.value()));
+  batch.put(row, make_number_value(change.version.value()));
 }
 
 void Names::on_write(std::string_view position, const Head& before, const Head& after,
@@ -147,7 +147,6 @@ void Names::on_write(std::string_view position, const Head& before, const Head& 
   if (after.revision.value() < 0) {
     change.what = before.alive ? What::kEvicted : What::kForgotten;
   } else if (before.alive && after.alive) {
-    if (MUTANT(name_keeps_its_first_revision)) return;
     change.what = What::kUpdated;
     change.version = before.version;
   } else if (after.alive) {
@@ -177,21 +176,19 @@ void Names::collect(engine::WriteBatch& batch) {
     if (it->what >= What::kDeleted) deleted.insert(it->position);
     last.push_back(&*it);
   }
-  if (MUTANT(names_not_saved)) return;
   for (auto it = last.rbegin(); it != last.rend(); ++it) put(**it, batch);
 }
 
 void Names::saved() {
   for (size_t i = recent_.size() - unsaved_ - saving_; i < recent_.size() - unsaved_; ++i)
-    if (recent_[i].what == What::kCreated && !MUTANT(new_name_stays_in_a_gap))
-      gaps_.cut(slotted(recent_[i].position));
+    if (recent_[i].what == What::kCreated) gaps_.cut(slotted(recent_[i].position));
   saving_ = 0;
   // Only a few old changes stay, since a node may have thousands of partitions.
   constexpr size_t kOldChangesMax = 32;
   while (recent_.size() > unsaved_ + std::min(kept_min_, kOldChangesMax) &&
          (recent_.front().time.value() + kKeptMs < recent_.back().time.value() ||
           recent_.size() > unsaved_ + (kKeptFactor * kept_min_))) {
-    if (!MUTANT(dropped_changes_raise_no_floor)) floor_ = std::max(floor_, recent_.front().version);
+    floor_ = std::max(floor_, recent_.front().version);
     recent_.pop_front();
   }
 }
@@ -275,9 +272,8 @@ Result<Names::Found> Names::find(const Search& search) {
   for (size_t left = search.at >= newest_ ? saving_ + unsaved_ : recent_.size(); left > 0;) {
     const Change& change = recent_[recent_.size() - left];
     const bool is_in_engine = left-- > saving_ + unsaved_;
-    const bool may_exist = change.what < What::kDeleted
-                               ? !is_in_engine
-                               : change.version > search.at && !MUTANT(listing_lacks_later_deaths);
+    const bool may_exist =
+        change.what < What::kDeleted ? !is_in_engine : change.version > search.at;
     if (may_exist && candidates.is_inside(name_in(change.position)) &&
         descriptor_.contains(change.position))
       candidates.add({change.position});

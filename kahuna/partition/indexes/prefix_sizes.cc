@@ -96,7 +96,7 @@ void PrefixSizes::note_write(std::string_view position, const Head& before, cons
   if (caches_) caches_->on_write(position, before, after);
   if (rules_ && before.alive) note_replaced(position, before, after, now);
   if (!cursor_.empty() && position >= cursor_) return;
-  if (!MUTANT(quota_forgets_no_bytes)) add(sizes_, position, before, -1);
+  add(sizes_, position, before, -1);
   add(sizes_, position, after, 1);
 }
 

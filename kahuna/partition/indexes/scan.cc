@@ -100,8 +100,7 @@ class PageBuilder {
     }
     ++looked_at_;
     dead_run_ = head.alive ? 0 : dead_run_ + 1;
-    if (head.version.value() % 2 == 1 && (head.alive || !MUTANT(deletions_are_certain)))
-      page_.drawn = std::max(page_.drawn, head.version);
+    if (head.version.value() % 2 == 1) page_.drawn = std::max(page_.drawn, head.version);
     last_key_ = key_of(position);
     // Nested buckets share the prefix only when their hashes collide.
     const bool inside =
@@ -118,7 +117,7 @@ class PageBuilder {
   // Keys were counted or skipped without a look at their records.
   void pass(uint64_t count, Timestamp drawn) {
     page_.count += count;
-    if (!MUTANT(deletions_are_certain)) page_.drawn = std::max(page_.drawn, drawn);
+    page_.drawn = std::max(page_.drawn, drawn);
     dead_run_ = 0;
   }
   bool only_counts() const { return request_.only == ScanRequest::Only::kCount; }
@@ -126,7 +125,6 @@ class PageBuilder {
   size_t dead_run() const { return dead_run_; }
   void look_further() { looked_at_ = 0; }
   ScanPage take() {
-    if (MUTANT(scan_skips_last) && !page_.items.empty()) page_.items.pop_back();
     return std::move(page_);
   }
 
@@ -271,7 +269,7 @@ Result<ScanPage> scan_bucket(engine::Engine& engine, const HeadCache& heads, Der
   ASSIGN_OR_RETURN(PositionRange range, scanned_range(request));
   // The product's own keys lie in no bucket.
   if (range.start >= range.end || range.start < user_positions()) return ScanPage{};
-  if (!descriptor.covers(range) && !MUTANT(scan_beyond_the_range))
+  if (!descriptor.covers(range))
     return fail(ErrorCode::kWrongPartition, "the bucket belongs to another partition");
 
   PageBuilder page(prefix, request);

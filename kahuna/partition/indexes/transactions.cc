@@ -240,8 +240,7 @@ void Transactions::collect(engine::WriteBatch& batch) {
   for (Intents::value_type* each : unsaved_) {
     each->second.unsaved = 0;
     stale_rows_.erase(each->first);
-    if (!MUTANT(intents_not_saved))
-      batch.put(rows_from(RowKind::kIntent, each->first), encode(each->second, {}));
+    batch.put(rows_from(RowKind::kIntent, each->first), encode(each->second, {}));
   }
   unsaved_.clear();
   for (const std::string& position : std::exchange(stale_rows_, {}))

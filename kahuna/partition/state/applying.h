@@ -128,9 +128,9 @@ class StateMachine::Applying final : public Change {
     if (!goes_on)
       state_.ephemeral_begins = count_after_ephemeral_loss(state_.ephemeral_begins, version());
     state_.ephemeral_taken = state_.ephemeral_parts;
-    if (!MUTANT(left_half_stays)) state_.ephemeral_parts.clear();
+    state_.ephemeral_parts.clear();
     if (how != EphemeralBegin::kTakesOver || !goes_on) state_.ephemeral_taken.clear();
-    if (!MUTANT(left_half_stays)) state_.ephemeral_left = false;
+    state_.ephemeral_left = false;
     state_.ephemeral_begin = {entry_.index, entry_.term};
   }
   void take_ephemeral(uint64_t number, bool is_last, std::string_view bytes) override {
@@ -145,8 +145,7 @@ class StateMachine::Applying final : public Change {
     write(at, found, std::move(head));
   }
   Revision remove(std::string_view at, const Head& found, bool expired) override {
-    const bool same = expired || MUTANT(revision_not_consumed_by_delete);
-    Head head{.revision = same ? found.revision : found.revision.next()};
+    Head head{.revision = expired ? found.revision : found.revision.next()};
     // No client sees the revisions of a page, so only snapshots need its tombstone.
     constexpr uint64_t kPageForgottenMs = uint64_t{15} * 60 * 1000;
     uint64_t kept_ms = state_.limits.forget_after_ms;
@@ -170,7 +169,7 @@ class StateMachine::Applying final : public Change {
   void forget(std::string_view at, const Head& found, Timestamp horizon) override {
     state_.horizon = std::max(state_.horizon, horizon);
     state_.purged = std::max(state_.purged, found.version);
-    if ((is_lock(at) || state_.limits.revisions_never_go_back) && !MUTANT(tokens_begin_anew))
+    if (is_lock(at) || state_.limits.revisions_never_go_back)
       state_.first_token = std::max(state_.first_token, found.revision.next());
     if (ForgottenNames* names = state_.limits.forgotten_names)
       names->add(at, found.revision.next());

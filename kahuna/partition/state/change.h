@@ -131,7 +131,7 @@ class Change {
 // The deadline of a key with this time to live. The key expires when log time exceeds it.
 // It is above kLeaseEnded, which no time to live leads to.
 inline LogTime deadline_of(uint64_t ttl_ms, const Change& change) {
-  const uint64_t now = MUTANT(ttl_counts_from_the_founding) ? 0 : change.log_time().value();
+  const uint64_t now = change.log_time().value();
   return std::max(LogTime(now + ttl_ms), kLeaseEnded.next());
 }
 

@@ -19,7 +19,6 @@
 #include "kahuna/partition/state/split_merge.h"
 #include "kahuna/partition/state/usage.h"
 #include "runtime/check.h"
-#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "schemas/tables.h"
@@ -607,7 +606,7 @@ Result<Answer> read_stored(StateMachine& state, const Query& query) {
   const Kind* kind = find_kind(query.kind);
   CHECK(kind && kind->read);  // callers send only queries
   const Transactions& transactions = state.transactions();
-  if (!transactions.intents().empty() && !kind->checks_itself && !MUTANT(reads_pass_over_intents))
+  if (!transactions.intents().empty() && !kind->checks_itself)
     if (const auto* found = blocker_of(transactions, query)) {
       if (found->second.commit && query.kind == kTxnRead) return kind->read(state, query);
       if (found->second.commit && reads_key_at_snapshot(query)) {

@@ -74,8 +74,7 @@ Result<> drop_tree(Change& change, std::string_view position, uint64_t tree) {
 
 bool marks_staged_tree(std::string_view position, SemanticLevel level) {
   return level >= kLargeValuesLevel && owner_bytes_of_page(position) > 0 &&
-         position.substr(0, position.size() - 2).ends_with("00000000") &&
-         !MUTANT(staged_pages_stay);
+         position.substr(0, position.size() - 2).ends_with("00000000");
 }
 
 Result<> remove_pages(Change& change, const std::string& position, size_t& work) {
@@ -88,9 +87,7 @@ Result<> remove_pages(Change& change, const std::string& position, size_t& work)
   const bool is_in_use = named && page_key(key, *named, 0) == name;
   ASSIGN_OR_RETURN(const Head* marker, change.newest(position));
   // The engine's rows of page 0 begin with its position, so a range from just behind that has them.
-  const std::string first = MUTANT(saved_page_0_counts_as_a_page)
-                                ? position + '\0'
-                                : position.substr(0, position.size() - 1) + '\2';
+  const std::string first = position.substr(0, position.size() - 1) + '\2';
   const PositionRange rest{std::max(std::string(marker->value), first), tree + '\xff'};
   std::vector<std::string> pages;
   std::string next;

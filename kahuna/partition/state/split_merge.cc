@@ -14,13 +14,11 @@ RangeDecision evaluate_absorb(const split_merge::RangeCommand& absorb, Descripto
   const Descriptor right = descriptor_of(*absorb.right());
   if (right.start <= own.start || (!own.end.empty() && right.start > own.end))
     return {Outcome::kOutOfRange};
-  if (std::ranges::find(merges.absorbed, right.id, &Descriptor::id) != merges.absorbed.end() &&
-      !MUTANT(second_absorb_refused)) {
+  if (std::ranges::find(merges.absorbed, right.id, &Descriptor::id) != merges.absorbed.end()) {
     SOMETIMES(absorb_arrives_again);
     return {Outcome::kDone};
   }
-  if (own.generation > absorb.left_generation() && !MUTANT(absorb_ignores_the_generation))
-    return {};
+  if (own.generation > absorb.left_generation()) return {};
   // The reply is not final: the frozen partition retries.
   if (merges.frozen_for != 0 || own.end != right.start || own.generation < absorb.left_generation())
     return {Outcome::kOutOfRange};
@@ -74,7 +72,7 @@ RangeDecision evaluate_split_or_merge(const CommandView& command, const Descript
   if (request.generation() != own.generation || merges.frozen_for != 0) return {};
   if (command.kind == kFreeze) {
     if (own.start == user_positions()) return {};
-    if (has_transactions && !MUTANT(freeze_ignores_intents)) return {};
+    if (has_transactions) return {};
     return {Outcome::kDone, own};
   }
   const std::string_view at = view_of(request.at());

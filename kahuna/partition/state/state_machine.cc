@@ -91,8 +91,7 @@ Result<> StateMachine::State::load(const OperationTable* inherited) {
 // P3.
 Timestamp StateMachine::State::draw_version(const CommandView& command, Watermark stamp) {
   if (level <= kFirstSemanticLevel) return Timestamp(stamp.value());
-  const Timestamp least =
-      MUTANT(last_version_ignored) ? command.heard : std::max(version, command.heard);
+  const Timestamp least = std::max(version, command.heard);
   return Timestamp(least.value() | 1);
 }
 
@@ -102,7 +101,7 @@ Result<Reply> StateMachine::State::execute(const CommandView& command, const raf
   level = std::max(level, entry.level);
   log_time = std::max(log_time, command.log_time);
   const Kind& kind = *find_kind(command.kind);
-  if (merges.frozen_for != 0 && !is_split_merge(command.kind) && !MUTANT(frozen_partition_writes))
+  if (merges.frozen_for != 0 && !is_split_merge(command.kind))
     return Reply{.outcome = Outcome::kOutOfRange};
   key_position.clear();
   if (kind.is_inner) {
@@ -112,16 +111,14 @@ Result<Reply> StateMachine::State::execute(const CommandView& command, const raf
   }
   assign_position(command.key, key_position);
   const std::string& position = key_position;
-  if (!descriptor.contains(kind.names_a_lease ? space_start(position) : position) &&
-      !MUTANT(range_not_checked))
+  if (!descriptor.contains(kind.names_a_lease ? space_start(position) : position))
     return Reply{.outcome = Outcome::kOutOfRange};
   const OperationId& id = command.operation;
   if (!kind.checks_itself) {
     if (std::optional<Reply> reply = known(id)) return *std::move(reply);
     if (const Intent* intent = transactions.find(position)) {
       SOMETIMES(write_meets_an_intent);
-      if (!MUTANT(writes_pass_over_intents))
-        return Reply{.outcome = Outcome::kBlocked, .body = encode_intent_owner(position, *intent)};
+      return Reply{.outcome = Outcome::kBlocked, .body = encode_intent_owner(position, *intent)};
     }
   }
   return run(kind, command, entry);
@@ -131,7 +128,6 @@ Result<Reply> StateMachine::State::run(const Kind& kind, const CommandView& comm
                                        const raft::Entry& entry) {
   const OperationId& id = command.operation;
   Watermark stamp = std::max({last, id.birth, command.watermark}).next();
-  if (MUTANT(stamp_ignores_last)) stamp = std::max(id.birth, command.watermark).next();
   Applying change(*this, entry, command, kind.is_inner ? last : stamp);
   Result<Reply> reply = kind.apply(command, change);
   if (reply && change.drops_trees())
@@ -200,7 +196,7 @@ Result<Reply> StateMachine::State::evaluate(const raft::Entry& entry) {
     return Reply{.outcome = Outcome::kRefused};
   }
   if (entry.kind == raft::EntryKind::kConfiguration) {
-    if (!MUTANT(members_not_saved)) members = entry.payload.text();
+    members = entry.payload.text();
     members_unsaved = true;
   } else if (entry.kind != raft::EntryKind::kNoop) {
     return fail(ErrorCode::kVersion, "an entry is of a kind this version does not know");
@@ -238,8 +234,7 @@ StateMachine StateMachine::make_empty(engine::Engine& engine, Descriptor descrip
 
 Result<Reply> StateMachine::apply(const raft::Entry& entry) {
   State& state = *state_;
-  if (state.applied.index && !MUTANT(apply_out_of_order))
-    CHECK_EQ(entry.index, state.applied.index.next());
+  if (state.applied.index) CHECK_EQ(entry.index, state.applied.index.next());
   Result<Reply> reply = state.evaluate(entry);
   if (state.next_prefetched == state.prefetched.size()) state.clear_prefetched();
   if (!reply) return reply;
@@ -325,7 +320,6 @@ void StateMachine::collect(WriteBatch& batch) {
   if (state.horizon > std::exchange(state.saved_horizon, state.horizon))
     batch.put(make_horizon_row(state.descriptor.id), make_number_value(state.horizon.value()));
   StateRow now = state.state_now();
-  if (MUTANT(log_time_not_saved)) now.log_time = state.saved_state.log_time;
   if (now != state.saved_state) {
     make_state_value(now, state.value);
     batch.put(state.state_row, state.value);

@@ -26,7 +26,6 @@ std::unexpected<Error> indexes_incomplete() {
 Result<const Head*> StateMachine::State::head(std::string_view position, bool is_prefetch) {
   if (const Head* cached = heads.find(position)) return cached;
   auto stored = stored_head(position, kLatest);
-  if (!stored && MUTANT(missed_read_counts_as_absent)) stored = Head();
   if (!stored) return fail(std::move(stored.error()));
   if (!stored->alive) stored->value = {};
   return heads.add(position, *stored, is_prefetch);
@@ -68,7 +67,7 @@ Result<Head> StateMachine::State::head_or_gap_at(const std::string& position, Ti
 Result<> StateMachine::State::visit_counted(const PositionRange& range, Timestamp since,
                                             Timestamp at, bool counts_all,
                                             const RecordVisitor& visit) {
-  if (counts_all || MUTANT(deleted_keys_count))
+  if (counts_all)
     return visit_records(
         engine, heads,
         {.range = range, .at = at, .skips_pages = true, .markers = Markers::kWithoutValue}, visit);
@@ -295,8 +294,7 @@ Result<std::optional<uint64_t>> StateMachine::count(Timestamp at) {
   }
   if (at < state.derived.names.floor()) return std::nullopt;
   const PositionRange all{state.descriptor.start, state.descriptor.end};
-  const int64_t later =
-      MUTANT(count_ignores_its_time) ? 0 : state.derived.names.growth_since(all, at);
+  const int64_t later = state.derived.names.growth_since(all, at);
   return *counts.total() - later;
 }
 

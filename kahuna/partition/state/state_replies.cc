@@ -17,8 +17,7 @@ Result<> StateMachine::State::load_operations() {
   RETURN_IF_ERROR(engine.scan(from, to, [&](std::string_view found_row, std::string_view found) {
     std::deque<OperationRow> records;
     const auto highest = read_operations_row(found_row, found, records);
-    is_sound = highest &&
-               ((records.front().stamp > before && *highest <= last) || MUTANT(stamp_ignores_last));
+    is_sound = highest && records.front().stamp > before && *highest <= last;
     if (!is_sound) return false;
     operations_rows.push_back(before = *highest);
     for (const OperationRow& record : records)
@@ -40,12 +39,12 @@ void StateMachine::State::inherit_operations(const OperationTable& inherited) {
 
 std::optional<Reply> StateMachine::State::known(const OperationId& id) {
   std::optional<Reply> first = operations.find(id.client, id.sequence);
-  if (first && !MUTANT(dedup_ignored)) {
+  if (first) {
     SOMETIMES(partition_replays_operation);
     first->replayed = true;
     return first;
   }
-  if (id.birth >= floor || MUTANT(floor_ignored)) return std::nullopt;
+  if (id.birth >= floor) return std::nullopt;
   SOMETIMES(partition_refuses_too_old);
   return Reply{.outcome = Outcome::kTooOld, .stamp = last};
 }
@@ -95,7 +94,7 @@ void StateMachine::State::free_replies(size_t count, size_t kept) {
 
 [[gnu::flatten]] void StateMachine::State::collect_operations(engine::WriteBatch& batch) {
   size_t next = operations.size() - std::exchange(unsaved_operations, 0);
-  while (next < operations.size() && !MUTANT(operations_not_saved)) {
+  while (next < operations.size()) {
     const size_t end = std::min(next + kRowOperationsMax, operations.size());
     begin_operations_value(level, value);
     for (; next < end; ++next) append_operation(operations[next], level, value);

@@ -45,13 +45,10 @@ Result<> StateMachine::State::split(const Descriptor& child, Index index) {
   SOMETIMES(partition_splits);
   if (!transactions.empty()) SOMETIMES(partition_splits_with_intents);
   transactions.collect(split_rows);
-  if (MUTANT(intents_left_behind))
-    split_rows.remove_range(rows_of(child)[1].first, rows_of(child)[1].second);
   transactions.end_at(child.start);
   long_replies.end_at(child.start);
   RETURN_IF_ERROR(derived.split(child, index, log_time, split_rows));
-  const auto shared =
-      MUTANT(operations_left_behind) ? std::make_shared<OperationTable>() : operations.share();
+  const auto shared = operations.share();
   write_child(child, index, shared);
   std::erase_if(merges.absorbed, [&](const Descriptor& each) { return each.start > child.start; });
   merges.shifts.end_at(child.start);
@@ -75,14 +72,9 @@ void StateMachine::State::write_child(const Descriptor& child, Index index,
                          }});
   }
   StateRow state = state_now();
-  if (MUTANT(child_resets_its_time)) state.log_time = {};
-  if (MUTANT(child_forgets_the_floor)) state.floor = {};
-  if (MUTANT(child_forgets_ephemeral_losses)) state.ephemeral_begins = 0;
-  if (MUTANT(child_forgets_the_first_token)) state.first_token = Revision(0);
   make_state_value(state, value);
   split_rows.put(make_state_row(child.id), value);
-  if (!members.empty() && !MUTANT(child_has_the_founders))
-    split_rows.put(make_members_row(child.id), members);
+  if (!members.empty()) split_rows.put(make_members_row(child.id), members);
   put_descriptor(child, split_rows);
   if (horizon) split_rows.put(make_horizon_row(child.id), make_number_value(horizon.value()));
   Merges its = merges;
@@ -115,8 +107,7 @@ Result<bool> StateMachine::is_smaller_than(size_t bytes) {
 
 Result<std::string> StateMachine::frozen_content(size_t bytes_max) {
   State& state = *state_;
-  const bool is_saved =
-      (!state.merges_unsaved && !state.merges_saving) || MUTANT(content_read_unsaved);
+  const bool is_saved = !state.merges_unsaved && !state.merges_saving;
   if (!is_frozen() || !is_saved)
     return fail(ErrorCode::kUnavailable, "the partition is not frozen");
   engine::WriteBatch rows;
@@ -183,7 +174,7 @@ void StateMachine::State::absorb(const split_merge::Content& content, const Desc
   const Merges earlier = *decode_merges(view_of(content.merges()));
   merges.absorbed.push_back({.id = right.id, .start = right.start});
   merges.absorbed.insert(merges.absorbed.end(), earlier.absorbed.begin(), earlier.absorbed.end());
-  if (level >= kDeadlineShiftLevel && !MUTANT(merge_changes_identities))
+  if (level >= kDeadlineShiftLevel)
     merges.shifts.append(right.start, earlier.shifts,
                          log_time.value() + kRoundingMs - theirs.log_time.value());
   range_change = {.right = right, .index = Index(content.index())};
@@ -191,10 +182,9 @@ void StateMachine::State::absorb(const split_merge::Content& content, const Desc
 
 void StateMachine::State::absorb_operations(std::string_view packed, const StateRow& their_state) {
   const Watermark their_last = their_state.last;
-  if (level < kMergedOperationsLevel || MUTANT(merge_invalidates_request_ids)) packed = {};
+  if (level < kMergedOperationsLevel) packed = {};
   // Without their records, all operations of that time are too old here.
   CarriedOperations theirs = unpack_operations(packed).value_or(CarriedOperations{their_last});
-  if (MUTANT(merge_keeps_the_lower_floor)) theirs = {};
   if (keeps_recent_replies()) ages.merge(their_state.ages, log_time, limits.reply_kept_ms);
   floor = merge_operations(
       operations, floor, std::move(theirs),
@@ -213,7 +203,7 @@ void StateMachine::State::absorb_operations(std::string_view packed, const State
 void StateMachine::State::absorb_records(std::string_view rows, LogTime their_time) {
   gaps.clear();
   const auto convert = [&](LogTime deadline) {
-    if (deadline <= kLeaseEnded || MUTANT(deadlines_copied_as_they_are)) return deadline;
+    if (deadline <= kLeaseEnded) return deadline;
     const uint64_t moved = deadline.value() + log_time.value() + kRoundingMs;
     return std::max(LogTime(moved - std::min(moved, their_time.value())), kLeaseEnded.next());
   };
@@ -228,7 +218,6 @@ void StateMachine::State::absorb_records(std::string_view rows, LogTime their_ti
   for (const auto& each : newest_first | std::views::reverse) {
     const std::string_view position = position_in_record_row(each.row);
     Head head = head_of(*read_record_row(each.row, each.value));
-    if (!head.alive && MUTANT(merge_drops_deleted_records)) continue;
     head.index = index_in_record_row(each.row);
     head.ordinal = ordinal_in_record_row(each.row);
     head.fields.deadline = convert(head.fields.deadline);
@@ -256,7 +245,7 @@ void StateMachine::State::collect_range_changes(engine::WriteBatch& batch) {
   if (!std::exchange(merges_unsaved, false)) return;
   merges_saving = true;
   batch.append(std::exchange(split_rows, {}));
-  if (merges.empty() || MUTANT(freeze_not_saved))
+  if (merges.empty())
     batch.remove(make_merges_row(descriptor.id));
   else
     batch.put(make_merges_row(descriptor.id), encode_merges(merges));

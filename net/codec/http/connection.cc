@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "runtime/probe.h"
-
 namespace kahuna::gateway::http {
 namespace {
 
@@ -68,7 +66,7 @@ void Connection::on_closed(Error) {
 
 void Connection::on_input_end() {
   input_ended_ = true;
-  if (!protocol_ || MUTANT(half_close_drops_requests)) return abort();
+  if (!protocol_) return abort();
   if (!finishing_) protocol_->on_input_end();
   request_flush();
 }

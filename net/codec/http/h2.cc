@@ -152,7 +152,7 @@ bool H2Protocol::hold_stream() {
 void H2Protocol::open(H2Stream& stream) {
   Head head = std::move(stream.head);
   // Our last GOAWAY does not name it, so the client may send it again elsewhere.
-  if (closing_ == Closing::kFinal && !MUTANT(http2_runs_what_it_refuses)) {
+  if (closing_ == Closing::kFinal) {
     SOMETIMES(http2_request_after_the_goodbye);
     stream.has_ended = true;
     nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, stream.id, NGHTTP2_REFUSED_STREAM);
@@ -281,8 +281,7 @@ void H2Protocol::submit(H2Stream& stream) {
   // A response that is whole and has no body is one frame: gRPC's errors come so.
   const bool is_all = stream.has_ended && stream.body.empty() && stream.trailers.empty();
   nghttp2_data_provider body = H2Callbacks::body_of(stream);
-  const int32_t id = MUTANT(http2_answers_the_latest) ? streams_.rbegin()->first : stream.id;
-  if (nghttp2_submit_response(session_, id, all.data(), all.size(), is_all ? nullptr : &body) != 0)
+  if (nghttp2_submit_response(session_, stream.id, all.data(), all.size(), is_all ? nullptr : &body) != 0)
     nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, stream.id, NGHTTP2_INTERNAL_ERROR);
   Headers().swap(stream.headers);
 }

@@ -3,7 +3,6 @@
 #include <string_view>
 
 #include "runtime/level_refusal.h"
-#include "runtime/probe.h"
 #include "runtime/reason.h"
 
 namespace kahuna::gateway::redis {
@@ -16,8 +15,7 @@ Result<> Cluster::is_upgraded(SemanticLevel level) const {
 }
 
 Reply reply_of(const Error& error) {
-  if (did_it_happen(error.code) == Happened::kUnknown &&
-      !MUTANT(redis_denies_what_may_have_happened))
+  if (did_it_happen(error.code) == Happened::kUnknown)
     return Reply::error("ERR outcome unknown: " + error.text);
   // Libraries recognise a full Redis by these words.
   if (error.code == ErrorCode::kTooLarge && error.reason == Reason::kQuota)

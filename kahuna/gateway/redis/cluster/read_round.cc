@@ -119,7 +119,7 @@ class ReadRound final : public node::Responder {
 
   void count_down() {
     if (--left_ > 0) return;
-    if (!MUTANT(redis_reads_in_any_order)) drop_unordered();
+    drop_unordered();
     charge_->set(0);  // the replies have a charge of their own
     std::exchange(done_, {})(std::move(outcomes_));
   }

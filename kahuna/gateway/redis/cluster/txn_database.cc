@@ -166,8 +166,7 @@ Result<std::map<std::string, bool>> TxnDatabase::changed_names(std::string_view 
 
 Result<Database::Seen> TxnDatabase::read(std::string_view key, bool needs_value) {
   Slot& slot = slot_of(key);
-  const bool reads_again = needs_value && slot.found && slot.found->lacks_value && !slot.value &&
-                           !MUTANT(redis_dropped_value_is_empty);
+  const bool reads_again = needs_value && slot.found && slot.found->lacks_value && !slot.value;
   if (!slot.is_whole() && (slot.found ? reads_again : !skips(key))) {
     const Time sent = cluster_.host.clock->now();
     ASSIGN_OR_RETURN(auto seen, attempt_.look(s_, key));
@@ -344,11 +343,10 @@ bool TxnDatabase::only_drains() const {
 }
 
 void TxnDatabase::write_value(std::string_view key, const Slot& slot) {
-  const bool sets_ttl = slot.sets_expiry || MUTANT(redis_update_drops_the_expiry);
   const bool leaves_lease =
-      cluster_.service.view().level() >= kKeptFieldsLevel ? slot.leaves_lease : sets_ttl;
-  if (sets_ttl && leaves_lease) return attempt_.put(key, *slot.value, duration_of(slot.ttl_ms));
-  if (sets_ttl) return attempt_.put_keeping_lease(key, *slot.value, duration_of(slot.ttl_ms));
+      cluster_.service.view().level() >= kKeptFieldsLevel ? slot.leaves_lease : slot.sets_expiry;
+  if (slot.sets_expiry && leaves_lease) return attempt_.put(key, *slot.value, duration_of(slot.ttl_ms));
+  if (slot.sets_expiry) return attempt_.put_keeping_lease(key, *slot.value, duration_of(slot.ttl_ms));
   if (leaves_lease) return attempt_.put_keeping_ttl(key, *slot.value);
   attempt_.replace(key, *slot.value);
 }

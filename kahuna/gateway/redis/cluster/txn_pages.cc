@@ -68,7 +68,7 @@ std::vector<collections::PageId> TxnDatabase::pages_to_fetch(
   std::vector ids{id};
   const Slot& slot = slot_of(key);
   // The leader's own loop saves no round trip, and would read its disk in vain.
-  if (!siblings || slot.pages_unused >= kUnusedPagesMax || MUTANT(pages_come_one_by_one) ||
+  if (!siblings || slot.pages_unused >= kUnusedPagesMax ||
       cluster_.service.view().leads(cluster_.service.view().partition_of(key)))
     return ids;
   size_t ahead = slot.pages_used;

@@ -97,7 +97,7 @@ void Waiters::leave(const std::string& key, Ticket ticket) {
 }
 
 void Waiters::on_written(const std::string& key) {
-  if (!queues_.contains(key) || MUTANT(redis_push_wakes_nobody)) return;
+  if (!queues_.contains(key)) return;
   // The replica is in the middle of a step.
   cluster_.host.scheduler->post(lifetime_.guard([this, key] { read_size(key); }));
 }
@@ -167,8 +167,7 @@ void Waiters::give_stream_turns(const std::string& key, collections::StreamVersi
 
 void Waiters::admit(const std::string& key, Ticket ticket, Callback<void(bool)> then) {
   const auto queue = queues_.find(key);
-  if (queue == queues_.end() || queue->second.waiters.empty() || MUTANT(redis_pops_in_any_order))
-    return then(true);
+  if (queue == queues_.end() || queue->second.waiters.empty()) return then(true);
   Waiter* waiter = find(key, ticket);
   if (!waiter || waiter->state != State::kHasTurn || waiter->pop) return then(false);
   waiter->timer.cancel();

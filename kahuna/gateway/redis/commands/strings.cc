@@ -12,7 +12,6 @@
 #include "kahuna/partition/state/kinds.h"
 #include "runtime/bytes.h"
 #include "runtime/hash.h"
-#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 
@@ -428,7 +427,6 @@ Result<Reply> append(Args args, Database& db) {
   if (found.text.size() + args[2].size() > kArgBytesMax) return string_too_long();
   RETURN_IF_ERROR(found.text.write(found.text.size(), args[2]));
   Result<Reply> reply = store_text(db, args[1], found.text, Reply::integer(std::ssize(found.text)));
-  if (MUTANT(redis_append_ends_expiry)) db.expire(args[1], std::nullopt);
   return reply;
 }
 

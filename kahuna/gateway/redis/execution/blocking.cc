@@ -46,12 +46,12 @@ class BlockedCommand {
     while (!reply) {
       const std::optional<size_t> turn = await_turn();
       if (!turn) break;
-      const size_t place = MUTANT(redis_pop_passes_earlier_keys) ? *turn : yield_to_waiters(*turn);
+      const size_t place = yield_to_waiters(*turn);
       state_->polls.at(key_at(place)).has_turn = false;
       reply = try_once(with_keys_through(place), ticket_, key_at(place));
     }
     // Other waiters have kept it from reading its keys. Nil must mean that all were empty.
-    if (!reply && !refusal_ && empty_attempts_ == 0 && !MUTANT(redis_pop_times_out_unread)) {
+    if (!reply && !refusal_ && empty_attempts_ == 0) {
       yield_to_waiters(entry_.args().size());
       reply = try_once(entry_.args(), Ticket());
     }
@@ -155,8 +155,8 @@ class BlockedCommand {
     const Command& command = *entry_.command;
     const Args args = entry_.args();
     if (state_->polls.size() == 1) return {args.begin(), args.end()};
-    const size_t first = MUTANT(redis_pop_passes_earlier_keys) ? place : command.keys.first;
-    std::vector<std::string_view> kept(args.begin(), args.begin() + command.keys.first);
+    const size_t first = command.keys.first;
+    std::vector<std::string_view> kept(args.begin(), args.begin() + first);
     key_count_ = std::to_string(place + 1 - first);
     if (command.keys.is_counted) kept.back() = key_count_;
     for (const Args part :

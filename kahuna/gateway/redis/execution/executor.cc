@@ -107,7 +107,7 @@ Result<Outcome> forward(Suspend s, ServerContext& context, const Unit& unit, con
   node::Response response = cluster.call(s, std::move(request));
   // The leader has no Redis port, or the unit is large.
   if (response.error.code == ErrorCode::kVersion) return execute(s, context, unit);
-  if (node::was_last_attempt_unsupported(response.error) && !MUTANT(redis_returned_unit_is_unknown))
+  if (node::was_last_attempt_unsupported(response.error))
     return writes ? execute_with_receipt(s, context, unit, key, id, origin)
                   : execute(s, context, unit);
   if (!response.ok()) return fail(std::move(response.error));

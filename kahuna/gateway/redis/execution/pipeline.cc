@@ -232,7 +232,6 @@ class Run {
     const Error error(
         ErrorCode::kUnavailable,
         "a command ahead of it has failed, so this one was not begun: " + failure_->text);
-    if (MUTANT(redis_leaves_commands_unanswered)) return;
     for (const Pipelined& each : commands) each.entry->reply(reply_of(error));
   }
 

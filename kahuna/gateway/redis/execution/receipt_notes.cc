@@ -27,19 +27,18 @@ void serve_kept_outcomes(ServerContext& context) {
 std::string make_note(ServerContext& context, const Outcome& outcome, NodeId origin) {
   std::string packed = pack(outcome);
   if (packed.size() <= partition::kReplyBodyBytesMax) return packed;
-  if (packed.size() > kKeptOutcomeBytesMax || MUTANT(redis_long_reply_is_not_kept)) return "";
+  if (packed.size() > kKeptOutcomeBytesMax) return "";
   const OperationId operation = context.cluster.next_operation();
   const uint64_t id = operation.client ^ operation.sequence;
   // The commit takes several round trips, so this needs no wait.
-  if (origin && origin != context.cluster.service.view().self() &&
-      !MUTANT(redis_reply_dies_with_the_queue))
+  if (origin && origin != context.cluster.service.view().self())
     context.notices.send(origin, make_notice(Notice::kKeepOutcome).number(id).text(packed).bytes,
                          kFetchTimeout, [](node::Response&&) {});
   std::string note =
       std::string(kKeptElsewhere) +
       Packer().number(context.cluster.service.view().self().value()).number(id).bytes;
   // A commit without room for the outcome stores only the summary.
-  if (packed.size() <= partition::kLongReplyBytesMax && !MUTANT(redis_reply_dies_with_the_queue) &&
+  if (packed.size() <= partition::kLongReplyBytesMax &&
       context.cluster.service.view().level() >= kKeptRepliesLevel)
     note = partition::note_for(packed, note);
   context.port->outcomes.add(id, std::move(packed));

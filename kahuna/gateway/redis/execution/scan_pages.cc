@@ -63,7 +63,7 @@ Result<NamePage> list_range(Scope& scope, const std::string& prefix, const ScanW
         page.keys.push_back(std::move(key));
     const std::string_view next = view_of((*listing)->next()), end = view_of((*listing)->end());
     if (!next.empty() && (page.next.empty() || next < page.next)) page.next = next;
-    if (rest.ends_by(end) || MUTANT(redis_scan_ignores_a_split)) break;
+    if (rest.ends_by(end)) break;
     if (end <= rest.start) return fail(ErrorCode::kWrongPartition, "a partition was split");
     rest.start = end;
   }

@@ -169,10 +169,9 @@ class SharedRun {
     Outcome outcome;
     const bool has_changed = std::ranges::any_of(unit.watched, [&](const Watched& each) {
       (void)scope.txn->spend(kArgumentWork);  // finish() reports its error
-      return scope.txn->state_of(each.key) != each.state &&
-             (&each == unit.watched.data() || !MUTANT(redis_checks_one_watched_key));
+      return scope.txn->state_of(each.key) != each.state;
     });
-    if (has_changed && !MUTANT(redis_exec_ignores_watches)) return outcome;
+    if (has_changed) return outcome;
     scope.grants = unit.grants.get();
     scope.messages = &outcome.messages;
     outcome.replies.emplace().reserve(unit.jobs.size());
@@ -290,7 +289,7 @@ class SharedRun {
       db.events().pass_to(attempt, Pacer(s_));
     // Also when it writes nothing: the commit validates its reads.
     ASSIGN_OR_RETURN(const auto committed, batch_.commit(std::move(how)));
-    if (!committed && !MUTANT(redis_overlooks_a_conflict)) return End::kConflict;
+    if (!committed) return End::kConflict;
     if (open_.front()->unit.is_pipeline && batch_.is_queued())
       context_.pipeline_conflicts.on_commit(batch_.conflicts() > 0, cluster_.host.clock->now());
     cluster_.counters.hits.add(db.lookups().hits);
@@ -365,7 +364,7 @@ Result<node::AttemptEnd> Execution::attempt(node::Batch& batch) {
   ++attempts;
   const bool moves = may_move && !key.empty() && !again && !batch.is_shared() && !is_large &&
                      std::ranges::find(written, key) != written.end();
-  if (!moves || MUTANT(redis_unit_stays_after_a_conflict)) return SharedRun(*context, batch).run();
+  if (!moves) return SharedRun(*context, batch).run();
   SOMETIMES(redis_unit_moves_to_a_queue);
   done(Outcome{.contended = std::string(key), .must_move = true});
   batch.remove(*this);

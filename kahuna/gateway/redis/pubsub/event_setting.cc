@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "runtime/probe.h"
-
 namespace kahuna::gateway::redis {
 namespace {
 
@@ -75,8 +73,7 @@ Result<> EventSetting::write(Suspend s, const std::string& text) {
   const std::vector<node::Response> answers = notices_.ask(
       s, cluster_.service.view().members(),
       make_notice(Notice::kSettings).number(response.revision.value()).text(text).bytes);
-  if (is_for_commands(text) && !std::ranges::all_of(answers, &node::Response::ok) &&
-      !MUTANT(redis_setting_awaits_no_lease))
+  if (is_for_commands(text) && !std::ranges::all_of(answers, &node::Response::ok))
     s.sleep_until(written + kSettingLeaseAwaited);
   return {};
 }

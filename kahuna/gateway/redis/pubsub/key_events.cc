@@ -7,7 +7,6 @@
 #include "kahuna/gateway/redis/commands/events.h"
 #include "kahuna/gateway/redis/pubsub/subscriptions.h"
 #include "runtime/pacer.h"
-#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/watch_generated.h"
@@ -23,8 +22,8 @@ std::string codes_of(const watch::Event& event, std::string_view noted) {
   if (event.what() == watch::What::Noted) return text_of(event.value());
   // A write may expire its key first.
   if (event.what() == watch::What::Expire && noted != partition::kEvictedEvent)
-    return event_code(MUTANT(redis_expiry_is_notified_as_del) ? "del" : "expired");
-  if (!noted.empty() && !MUTANT(redis_write_is_notified_twice)) return "";
+    return event_code("expired");
+  if (!noted.empty()) return "";
   if (event.what() != watch::What::Put) return event_code("del");
   return view_of(event.value()).starts_with(partition::kCollectionBegin) ? "" : event_code("set");
 }
@@ -47,7 +46,7 @@ bool KeyEvents::read_setting(Suspend s) {
 bool KeyEvents::begin(Suspend s, Time until) {
   ++beginning_;
   // This loop may have missed the notice of a CONFIG SET, and would drop the subscriber's events.
-  const bool has_setting = MUTANT(redis_subscribes_with_old_setting) || read_setting(s);
+  const bool has_setting = read_setting(s);
   if (!std::exchange(is_running_, true))
     cluster_.spawn("redis key events", [this](Suspend its) { watch(its); });
   while (has_setting && !is_watching_ && changed_.wait(s, until)) continue;

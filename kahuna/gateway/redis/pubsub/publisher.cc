@@ -95,7 +95,7 @@ Packer Publisher::begin_batch(Notice kind) {
   const node::NodeView& view = cluster_.service.view();
   std::vector<NodeId> lagging;  // PUB3
   for (const auto& [node, member] : members_)
-    if (member.unacknowledged != 0 && !MUTANT(redis_message_passes_a_gap)) lagging.push_back(node);
+    if (member.unacknowledged != 0) lagging.push_back(node);
   if (!lagging.empty()) {
     const std::vector<NodeId> members = view.members();
     std::erase_if(lagging, [&](NodeId node) { return std::ranges::count(members, node) == 0; });
@@ -151,7 +151,7 @@ Result<> Publisher::send(Suspend s, const std::string& notice, std::vector<int64
 
 Result<> Publisher::write_gap(Suspend s, NodeId node) {
   const Time now = cluster_.host.clock->now();
-  if (now < members_[node].gap_until || MUTANT(redis_gap_is_not_written)) return {};
+  if (now < members_[node].gap_until) return {};
   SOMETIMES(redis_node_misses_messages);
   const std::string ttl =
       make_body([](auto& builder) { return keys::CreatePut(builder, 2 * kGapRelied.millis()); });

@@ -143,7 +143,7 @@ void Subscriptions::add_receivers(std::string_view channel, bool of_sentinel,
   const Table& exact = table(is_shard ? ChannelKind::kShard : ChannelKind::kPlain, of_sentinel);
   if (const auto found = exact.find(channel); found != exact.end())
     receivers.push_back({found->second, {is_shard ? "smessage" : "message", channel}});
-  if (is_shard && !MUTANT(redis_pattern_gets_shard_messages)) return;
+  if (is_shard) return;
   for (const auto& [pattern, subscribers] : table(ChannelKind::kPattern, of_sentinel)) {
     const Result<bool> is_wanted = fits_in_time(pattern, channel);
     if (!is_wanted) {
@@ -210,7 +210,7 @@ void Subscriptions::on_part(Unpacker& in, Packer& out) {
   if (!partial) return;  // its subscribers have come after the message
   partial->text += in.text();
   partial->next_due = cluster_.host.clock->now() + kNextPartTimeout;
-  if (partial->text.size() < size && !MUTANT(redis_message_ends_with_first_part)) return;
+  if (partial->text.size() < size) return;
   out.number(deliver(partial->channel, partial->text));
   partial.reset();
 }

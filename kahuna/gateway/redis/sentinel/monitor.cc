@@ -83,8 +83,7 @@ SentinelView SentinelMonitor::view(Suspend s) {
     SentinelState& state = port_.state;
     const std::scoped_lock lock(state.mutex);
     const Duration age = now() - state.confirmed;
-    const bool is_known = state.serving.contains(state.master) &&
-                          (age < kMasterTrusted || MUTANT(sentinel_trusts_old_master));
+    const bool is_known = state.serving.contains(state.master) && age < kMasterTrusted;
     if (is_known || age >= kRequestTimeout || now() >= until)
       return {state.options.name, node.self(), is_known ? state.master : NodeId(), state.serving,
               members};
@@ -163,8 +162,7 @@ Duration SentinelMonitor::check(Suspend s, Period& period) {
   }
   if (!answer.ok()) {
     if (!period.master_fails_since) period.master_fails_since = now();
-    if (now() - *period.master_fails_since < kMasterDownAfter || MUTANT(sentinel_keeps_dead_master))
-      return kCheckRetry;
+    if (now() - *period.master_fails_since < kMasterDownAfter) return kCheckRetry;
     SOMETIMES(sentinel_replaces_master);
   }
   if (!address && gathering &&
@@ -179,8 +177,7 @@ Duration SentinelMonitor::check(Suspend s, Period& period) {
 void SentinelMonitor::on_meta_failure(Period& period) {
   period.master_fails_since.reset();
   if (!period.meta_fails_since) period.meta_fails_since = now();
-  if (now() - *period.meta_fails_since < kCutOffAfter || !std::exchange(period.was_named, false) ||
-      MUTANT(sentinel_keeps_clients_when_cut_off))
+  if (now() - *period.meta_fails_since < kCutOffAfter || !std::exchange(period.was_named, false))
     return;
   notices_.send(cluster_.service.view().self(), make_notice(Notice::kCutOff).bytes, kCheckTimeout,
                 [](auto&&) {});

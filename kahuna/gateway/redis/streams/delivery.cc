@@ -1,7 +1,6 @@
 #include "kahuna/gateway/redis/streams/delivery.h"
 
 #include "kahuna/gateway/redis/streams/progress.h"
-#include "runtime/probe.h"
 
 namespace kahuna::gateway::redis::streams {
 namespace {
@@ -29,9 +28,8 @@ Result<Reply> Delivery::read_new(uint64_t count, bool is_acknowledged) {
   std::vector<Reply> entries;
   const auto deliver = [&](StreamId id, Stream::Fields fields) -> Result<bool> {
     ASSIGN_OR_RETURN(entries.emplace_back(), entry_reply(db_, id, fields));
-    if (entries.size() == 1 || !MUTANT(stream_group_advances_by_one))
-      advance_group(stream_, group_, id);
-    if (!is_acknowledged && !MUTANT(stream_delivery_is_not_pending)) {
+    advance_group(stream_, group_, id);
+    if (!is_acknowledged) {
       RETURN_IF_ERROR(reserve_element(db_, consumer_.name.size()));
       RETURN_IF_ERROR(groups_.put_pending(group_, consumer_, {.id = id, .delivered_ms = now_}));
       consumer_.active_ms = now_;

@@ -1,6 +1,5 @@
 // Commands that add, list and remove entries.
 #include "kahuna/gateway/redis/streams/references.h"
-#include "runtime/probe.h"
 
 namespace kahuna::gateway::redis::streams {
 namespace {
@@ -129,7 +128,7 @@ Result<StreamId> choose_id(const AddOptions& options, StreamId last, Now now) {
     return refuse("The stream has exhausted the last possible ID, unable to add more items");
   if (!options.ms) {
     const StreamId by_clock{static_cast<uint64_t>(std::max<Now>(now, 0)), 0};
-    return MUTANT(stream_id_follows_the_clock) ? by_clock : std::max(by_clock, *next);
+    return std::max(by_clock, *next);
   }
   const StreamId id{*options.ms,
                     options.sequence.value_or(*options.ms == last.ms ? next->sequence : 0)};

@@ -5,7 +5,6 @@
 
 #include "kahuna/gateway/redis/commands/values.h"
 #include "kahuna/gateway/redis/protocol/limits.h"
-#include "runtime/probe.h"
 
 namespace kahuna::gateway::redis::types {
 namespace {
@@ -33,8 +32,6 @@ Result<> store(Database& db, Collection& collection) {
   ASSIGN_OR_RETURN(const std::string value, within_limits(collection.save()));
   if (!value.empty())
     db.replace(collection.key(), value);
-  else if (collection.type() == Type::kHash && MUTANT(redis_keeps_empty_hash))
-    db.replace(collection.key(), collections::kHashBegin);
   else
     db.remove(collection.key());
   return {};

@@ -24,7 +24,6 @@ void DiskWatch::found_room(Part part) {
 
 void DiskWatch::arm() {
   timer_.start_after(kRetry, [this] {
-    if (MUTANT(full_disk_is_not_tried_again)) return;
     arm();
     // A flush frees segments of the journal, so the engine goes first, and alone: they would only
     // take each other's room.

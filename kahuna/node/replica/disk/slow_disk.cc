@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "runtime/probe.h"
-
 namespace kahuna::node {
 namespace {
 // After so many times `after` without a wait, what was counted before says nothing.
@@ -22,9 +20,7 @@ void SlowDisk::synced(Time began, std::optional<Time> waited_since, Time now) {
 
 // The last batch.
 void SlowDisk::count() {
-  const bool waited =
-      at_ - waited_since_ >= options_.wait_min || MUTANT(slow_leader_looks_at_itself);
-  if (MUTANT(slow_leader_looks_at_itself)) waited_since_ = began_;
+  const bool waited = at_ - waited_since_ >= options_.wait_min;
   const Time from = std::max(counted_, waited ? std::min(began_, waited_since_) : began_);
   const Time held_from = waited ? std::max(counted_, waited_since_) : at_;
   if (from < at_) balance_ = balance_ + (at_ - held_from) - (held_from - from);
@@ -37,7 +33,7 @@ void SlowDisk::count() {
 }
 
 bool SlowDisk::is_slow(Time waited_since, Time now) {
-  if (options_.after == Duration() || MUTANT(slow_leader_stays)) return false;
+  if (options_.after == Duration()) return false;
   count();
   const bool waits = now - waited_since >= options_.wait_min;
   return balance_ + (waits ? now - std::max(counted_, waited_since) : Duration()) >= options_.after;
@@ -45,8 +41,7 @@ bool SlowDisk::is_slow(Time waited_since, Time now) {
 
 bool SlowDisk::may_give_away(PartitionId id, Time now) const {
   auto found = given_.find(id);
-  return found == given_.end() || now - found->second.at >= found->second.pause ||
-         MUTANT(slow_leader_ping_pong);
+  return found == given_.end() || now - found->second.at >= found->second.pause;
 }
 
 void SlowDisk::given_away(PartitionId id, Time now) {

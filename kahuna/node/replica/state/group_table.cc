@@ -12,8 +12,7 @@ namespace {
 // The newest unapplied command has the greatest log time (L1 of log_time.h).
 LogTime last_log_time(const Group& group) {
   const raft::Replica& replica = group.replica;
-  for (Index i = replica.status().last.index; i > group.applied() && !MUTANT(log_time_of_the_state);
-       i = i.prev()) {
+  for (Index i = replica.status().last.index; i > group.applied(); i = i.prev()) {
     const raft::Entry* entry = replica.entry(i);
     CHECK(entry != nullptr);
     if (entry->kind != raft::EntryKind::kCommand) continue;
@@ -34,18 +33,12 @@ void GroupTable::wake(Group& group) {
   touch(group);
 }
 
-Time GroupTable::leader_time() const {
-  return MUTANT(log_time_of_the_wall_clock) ? Time::from_nanos(clock_.wall().nanos())
-                                            : clock_.now();
-}
-
 void GroupTable::begin_term(Group& group) {
   const raft::Replica& replica = group.replica;
   CHECK(replica.role() == raft::Role::kLeader);
   CHECK(!group.leadership);
-  const Time now = leader_time();
+  const Time now = clock_.now();
   LogTime last = last_log_time(group);
-  if (MUTANT(log_time_of_the_uptime)) last = LogTime(uint64_t(now.nanos() / 1'000'000));
   partition::LogClock clock;
   clock.start(replica.term(), last, now);
   SemanticLevel level;
@@ -73,7 +66,7 @@ Error GroupTable::refuse(Group& group) {
 }
 
 LogTime GroupTable::log_time(const Group& group) const {
-  return group.leadership ? group.leadership->clock.at(leader_time()) : group.state.log_time();
+  return group.leadership ? group.leadership->clock.at(clock_.now()) : group.state.log_time();
 }
 
 void GroupTable::proposed(Group& group, Index at, Time received) {

@@ -132,7 +132,6 @@ class GroupTable : public Lifetime {
   Token next_own_token() { return next_own_token_--; }
 
  private:
-  Time leader_time() const;
 
   Clock& clock_;
   Scheduler& scheduler_;

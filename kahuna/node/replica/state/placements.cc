@@ -1,7 +1,5 @@
 #include "kahuna/node/replica/state/placements.h"
 
-#include "runtime/probe.h"
-
 namespace kahuna::node {
 
 const Placement& Placements::of(PartitionId id) const {
@@ -16,15 +14,14 @@ bool Placements::is_resting(const Group& group) const {
 // A replica without a state does not guess its members. Its log may name later configurations.
 raft::Configuration Placements::configuration_of(const partition::StateMachine& state,
                                                  bool stateless) const {
-  if (stateless && !MUTANT(founders_assumed_without_a_state)) return {};
+  if (stateless) return {};
   auto members = raft::decode_configuration(as_bytes(state.members()));
   return members ? *members : raft::Configuration{founders_, {}, {}};
 }
 
 // Only this list lets a replica without a configuration find a quiet leader.
 void Placements::acquaint(Group& group, const std::vector<ReplicaId>& others) {
-  if (!group.replica.configuration().known() && !MUTANT(stranger_asks_nobody))
-    group.replica.acquaint(others);
+  if (!group.replica.configuration().known()) group.replica.acquaint(others);
 }
 
 // Until meta records the child, only this log may be able to rebuild the child's state. So the log and the

@@ -3,7 +3,6 @@
 #include "kahuna/partition/format/rows.h"
 #include "kahuna/partition/state/split_merge.h"
 #include "runtime/check.h"
-#include "runtime/probe.h"
 
 namespace kahuna::node {
 
@@ -73,7 +72,6 @@ RangeOwners::Verdict RangeOwners::claim(const Descriptor& descriptor) {
       grows = range.end != held.end;
       continue;
     }
-    if (MUTANT(claims_overlap) && held.start != descriptor.start) continue;
     verdict.granted = false;
     if (partition::was_absorbed(held, descriptor)) verdict.absorbed.push_back(held.id);
     verdict.outdated |= held.generation > descriptor.generation;

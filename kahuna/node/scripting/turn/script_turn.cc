@@ -245,7 +245,7 @@ Result<partition::Reply> run_in_turn(
     const std::function<Result<partition::Reply>(const partition::Command&)>& apply) {
   const script::Program& program = *turn.program;
   const bool may_write = program.may_write_ephemeral;
-  if (may_write && !MUTANT(turn_forgets_its_first_run))
+  if (may_write)
     if (const auto first = state.executed(turn.operation, turn.anchor)) {
       SOMETIMES(script_finds_its_first_run);
       partition::Reply reply = *first;
@@ -295,11 +295,9 @@ Result<partition::Answer> plan_in_turn(const ScriptTurn& turn, partition::StateM
   answer.reply->body = ran_of({.outcome = ended->outcome});
   const bool writes = !ended->writes.empty();
   if (!writes) answer.reply->outcome = partition::Outcome::kNotSet;
-  if (!writes && ((!turn.again && store.readings().empty()) || MUTANT(script_reads_have_no_place)))
-    return answer;
+  if (!writes && !turn.again && store.readings().empty()) return answer;
   // A range is compared by its sum, for which its partition needs an entry.
-  const bool records_outcome =
-      writes || (turn.again && !MUTANT(script_outcome_not_final)) || store.has_ranges();
+  const bool records_outcome = writes || turn.again || store.has_ranges();
   if (records_outcome) answer.reply->outcome = partition::Outcome::kDone;
   const std::string note = records_outcome ? note_of({.outcome = ended->outcome}) : std::string();
   answer.body = commit_with_note(turn, note, [&](const auto& its_note) {

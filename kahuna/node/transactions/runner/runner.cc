@@ -118,8 +118,7 @@ void Runner::start_worker(const Name& name) {
 
 // A batch that passes a slow one only waits for its locks, and fewer units share each commit.
 void Runner::on_commit(const Name& name, Duration took) {
-  if (const auto found = queues_.find(name);
-      found != queues_.end() && !MUTANT(queue_passes_slow_batches))
+  if (const auto found = queues_.find(name); found != queues_.end())
     found->second.stall_timeout = std::clamp(took * 2, kStallMin, kStallMax);
 }
 
