@@ -1,9 +1,9 @@
 // Starts one program in the supervisor process of a job (job.h), and follows all its descendants.
 //
-//   SV1 a signal to the front reaches the program once. A signal to the whole process group has
+//   SUP1 a signal to the front reaches the program once. A signal to the whole process group has
 //       reached it already, and is not passed on;
-//   SV2 the death of the front terminates the program, unless the supervisor has detached;
-//   SV3 a thread of its own sends the signals, so a blocked loop delays none of them.
+//   SUP2 the death of the front terminates the program, unless the supervisor has detached;
+//   SUP3 a thread of its own sends the signals, so a blocked loop delays none of them.
 //
 // All calls and callbacks run on the loop's thread.
 #pragma once

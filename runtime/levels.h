@@ -40,7 +40,7 @@ inline constexpr SemanticLevel kIdentityLevel{9};    // conflicts on versions an
 inline constexpr SemanticLevel kKeptFieldsLevel{9};  // a write keeps a deadline or a lease alone
 inline constexpr SemanticLevel kLiveRowsLevel{9};    // validation counts no tombstones
 inline constexpr SemanticLevel kMergedOperationsLevel{9};  // request ids outlast a merge
-inline constexpr SemanticLevel kSpacingLevel{9};           // T4 of kahuna/txn/timeline.h
+inline constexpr SemanticLevel kSpacingLevel{9};           // TML4 of kahuna/txn/timeline.h
 
 inline constexpr SemanticLevel kDeadlineShiftLevel{10};  // a merge records how deadlines moved
 // Transactions take automatic locks, and a commit may write a key repeatedly.

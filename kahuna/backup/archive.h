@@ -7,8 +7,8 @@
 //
 // "KAHUNAB1" has no key, and its pages are of kind 2 and not compressed.
 //
-//   A1 the hash covers the frame's other fields and its payload;
-//   A2 the last summary counts the pages' records and folds their hashes in order. So a backup that
+//   ARC1 the hash covers the frame's other fields and its payload;
+//   ARC2 the last summary counts the pages' records and folds their hashes in order. So a backup that
 //      lacks a page or its end, or has a page of another backup, is refused.
 #pragma once
 

@@ -14,7 +14,7 @@ using Replica = Survivor::Replica;
 // Each replica counts from its position up to the next one. Null: that range is lost.
 using Owners = std::map<std::string, Replica*>;
 
-// R1.
+// RCV1.
 Owners choose_owners(std::deque<Survivor>& survivors) {
   const auto progress = [](const Replica* of) {
     return std::pair(of->state.applied().term, of->state.applied().index);
@@ -85,7 +85,7 @@ Result<> commit_intent(Replica& replica, const std::string& position,
   return replica.store->write(batch);
 }
 
-// R2.
+// RCV2.
 Result<> settle_range(Replica& replica, const partition::Descriptor& range, const Owners& owners,
                       Recovery& recovery) {
   for (const auto& [position, intent] : replica.state.transactions().intents()) {
@@ -152,7 +152,7 @@ Result<Recovery> recover(const std::vector<std::string>& directories, const Targ
   }
   for (Survivor& survivor : survivors) {
     survivor.close_store();
-    RETURN_IF_ERROR(survivor.retire());  // R3
+    RETURN_IF_ERROR(survivor.retire());  // RCV3
   }
   ASSIGN_OR_RETURN(recovery.founded, cluster.finish(Timestamp((at.value() | 1) + 1)));
   return recovery;

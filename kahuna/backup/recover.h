@@ -1,8 +1,8 @@
 // Builds a new cluster from the surviving, stopped nodes of one that lost its majority. Blocks.
 //
-//   R1 each position comes from the replica with the latest descriptor and the latest log;
-//   R2 an intent becomes a record if its anchor knows of the commit. All others are dropped;
-//   R3 the survivors' directories are retired, so that they never make a majority with returning nodes.
+//   RCV1 each position comes from the replica with the latest descriptor and the latest log;
+//   RCV2 an intent becomes a record if its anchor knows of the commit. All others are dropped;
+//   RCV3 the survivors' directories are retired, so that they never make a majority with returning nodes.
 #pragma once
 
 #include "kahuna/backup/new_cluster.h"

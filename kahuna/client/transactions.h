@@ -6,12 +6,12 @@
 // and older attempts have priority. So it should only read and write through `t`. Code on a fiber
 // (runtime/fiber.h) passes its Suspend, and needs no callbacks.
 //
-//   T1 all reads of an attempt show one instant, and its own writes;
-//   T2 a serializable transaction commits at one instant between its begin and its end, as if
+//   CTX1 all reads of an attempt show one instant, and its own writes;
+//   CTX2 a serializable transaction commits at one instant between its begin and its end, as if
 //      alone. A snapshot transaction reads at one instant and writes at another, and no other
 //      transaction writes the same keys in between;
-//   T3 the error kUnknown means that it may have been committed. All others mean that it was not;
-//   T4 serializable transactions, Plans and plain writes have one order, which is that of real
+//   CTX3 the error kUnknown means that it may have been committed. All others mean that it was not;
+//   CTX4 serializable transactions, Plans and plain writes have one order, which is that of real
 //      time. For that a transaction that only reads may have to restart too (docs/guarantees.md).
 //
 // The client outlives its transactions. If it is destroyed while one runs, `done` is dropped.

@@ -2,8 +2,8 @@
 // pages of equal size, and the value names them as a tree. So does one above 64 KiB after a change of
 // a part.
 //
-//   STR1 a read or write of a range touches only the pages of that range;
-//   STR2 nothing is written before save().
+//   PGS1 a read or write of a range touches only the pages of that range;
+//   PGS2 nothing is written before save().
 #pragma once
 
 #include <map>

@@ -1,9 +1,9 @@
 // Standard output and standard error of a process.
 //
-//   O1 no result is lost silently: the process ends when a write to standard output fails. A closed
+//   OUT1 no result is lost silently: the process ends when a write to standard output fails. A closed
 //      pipe ends it without a message, as SIGPIPE does; any other error is reported, and
 //      the exit status is kOutputLost.
-//   O2 a message to standard error that cannot be written is dropped.
+//   OUT2 a message to standard error that cannot be written is dropped.
 //
 // Use from one thread at a time.
 #pragma once

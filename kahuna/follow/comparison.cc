@@ -137,7 +137,7 @@ Result<Response> set_limit(Target& target, uint64_t offset, int64_t ms = kLimitM
   return target.call({.verb = Verb::kLimit, .next = {.limit = offset, .limit_until_ms = ms}});
 }
 
-// CMP1. The importer has a limit.
+// VFY1. The importer has a limit.
 Result<Timestamp> snapshot_at(Target& target, const Position& wanted, Duration wait) {
   uint64_t reached = 0;
   for (Time until = target.clock().now() + wait;; target.sleep(Duration::millis(50))) {

@@ -1,6 +1,6 @@
 // The keys of an RDB file in their stored form.
 //
-//   RK1 each key of the file is passed on whole, named as left out, or counted as expired.
+//   RDK1 each key of the file is passed on whole, named as left out, or counted as expired.
 #pragma once
 
 #include <functional>

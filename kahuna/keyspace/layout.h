@@ -46,7 +46,7 @@ struct Root {
   uint64_t log_term = 0;  // of the last writer
   Place swept = 0;        // the first change that no sweep has looked at
   uint32_t is_destroyed = 0;
-  uint32_t is_writing = 0;  // some changes of the revision are still unwritten (M5 of machine.h)
+  uint32_t is_writing = 0;  // some changes of the revision are still unwritten (KSM5 of machine.h)
 };
 
 // A restore skipped the revisions above `from` and below `to`. The revision `to` has the keys of

@@ -1,10 +1,10 @@
 // The state machine of a keyspace: pure functions of a request and the records.
 //
-//   M1 a command that changes keys takes the next revision, and any other command takes none;
-//   M2 every revision from the compact one on can be read, and its events too;
-//   M3 a key's lease exists, or is deleting its keys;
-//   M4 a repeated command changes nothing, and gets the reply of its first execution;
-//   M5 a large revision is decided by one entry, and written by later ones, so that none holds its
+//   KSM1 a command that changes keys takes the next revision, and any other command takes none;
+//   KSM2 every revision from the compact one on can be read, and its events too;
+//   KSM3 a key's lease exists, or is deleting its keys;
+//   KSM4 a repeated command changes nothing, and gets the reply of its first execution;
+//   KSM5 a large revision is decided by one entry, and written by later ones, so that none holds its
 //      loop for long. Meanwhile no request reads or changes keys.
 #pragma once
 
@@ -20,7 +20,7 @@ struct Receipt {
   uint64_t refusal = 0;
 };
 
-// M5: the command must come again later.
+// KSM5: the command must come again later.
 bool must_wait(Records& records, const Request& request);
 
 // `request` has passed check(), here and below, and is of the function's kind.

@@ -4,8 +4,8 @@
 // In both kinds of request `revision` names the upload, and `seconds` counts the earlier pieces.
 // `step.what` is kPut if the transaction adds data. A kStage has its piece in `step.value`.
 //
-//   U1 pieces change no key, and do not count in Status::bytes;
-//   U2 pieces outlast their last use by kUploadKeptMs, so that a repeated command finds its reply.
+//   KUP1 pieces change no key, and do not count in Status::bytes;
+//   KUP2 pieces outlast their last use by kUploadKeptMs, so that a repeated command finds its reply.
 #pragma once
 
 #include "kahuna/keyspace/view.h"

@@ -1,8 +1,8 @@
 // Loads a server's certificates and root password, and writes its audit log. Lives on the main loop.
 //
-//   P1 new connections use changed certificate files within kLookInterval;
-//   P2 files that cannot be used, or that peers would refuse, leave the earlier certificates in place, and the log says why;
-//   P3 the log warns once a day of a certificate that expires within tls::kExpiryWarning.
+//   PRO1 new connections use changed certificate files within kLookInterval;
+//   PRO2 files that cannot be used, or that peers would refuse, leave the earlier certificates in place, and the log says why;
+//   PRO3 the log warns once a day of a certificate that expires within tls::kExpiryWarning.
 #pragma once
 
 #include "kahuna/cli/output/log.h"
@@ -39,7 +39,7 @@ class Protection {
     tls::Pem pem;                           // in use
     std::shared_ptr<tls::Context> context;  // null: no TLS
     std::string last_error;                 // the last error logged
-    Time next_warning;                      // P3
+    Time next_warning;                      // PRO3
     bool passes_peers = false;              // its CAs accepted `context` when it was adopted
   };
   Result<> adopt(Port& port, const Result<tls::Pem>& pem);

@@ -3,14 +3,14 @@
 // cannot distinguish the two, so the replica is *uncertain* (HardState::is_uncertain): its log is
 // true, but may end too early. Its term and vote are whole (kahuna/journal/journal.h, J5).
 //
-//   U1 an uncertain replica follows and acknowledges like any other;
-//   U2 its vote counts only if all voters vote for the same candidate. That candidate holds every
+//   UNC1 an uncertain replica follows and acknowledges like any other;
+//   UNC2 its vote counts only if all voters vote for the same candidate. That candidate holds every
 //      committed entry that any voter still has, so no replica can know better;
-//   U3 its vote counts in full for a candidate that holds all that it can have lost. Those entries
+//   UNC3 its vote counts in full for a candidate that holds all that it can have lost. Those entries
 //      belong to terms up to H, the term of its start. The leader of H holds the committed ones,
 //      and so does every log that ends in a later term;
-//   U4 it never states that it never had an entry (repair.h, rule (c));
-//   U5 it becomes certain when it leads, when its durable log ends in a term after H, or when it
+//   UNC4 it never states that it never had an entry (repair.h, rule (c));
+//   UNC5 it becomes certain when it leads, when its durable log ends in a term after H, or when it
 //      holds all that its leader had at some time after its start.
 //
 // If the header of the write has survived, the replica has a faulty tail instead, which one intact
@@ -30,7 +30,7 @@ struct Uncertainty {
   Term led;                // the last term in which this process led
   MemberSet votes = 0;     // the uncertain ones, in the present campaign
   bool owes_uncertain_vote = false;
-  bool took_as_torn = false;  // it was elected by U2, or gave up a tail
+  bool took_as_torn = false;  // it was elected by UNC2, or gave up a tail
 };
 
 // The term of an uncertain vote or pre-vote; zero for all other messages.

@@ -1,8 +1,8 @@
 // The recursive-descent compiler from tokens to instructions. compiler.cc has blocks and functions,
 // compiler_commands.cc the commands on keys, compiler_values.cc expressions.
 //
-//   G1 scripts of Kahuna for .NET keep their meaning: all new syntax was a syntax error there;
-//   G2 it recurses at most kDepthMax levels, with little stack for each: it runs on fibers too.
+//   CPL1 scripts of Kahuna for .NET keep their meaning: all new syntax was a syntax error there;
+//   CPL2 it recurses at most kDepthMax levels, with little stack for each: it runs on fibers too.
 //
 // Functions that parse a part of the script return false on an error; `error_` says why.
 #pragma once

@@ -1,9 +1,9 @@
 // The stack machine that runs a program. It reaches keys, time and timeouts only through Commands.
 //
-//   M1 every run ends: its steps, memory and call depth are limited, and each limit has its own
+//   SVM1 every run ends: its steps, memory and call depth are limited, and each limit has its own
 //      error. A slow operation counts as several steps;
-//   M2 its use of the caller's stack is constant, whatever the script does;
-//   M3 the same program, parameters and replies of Commands give the same outcome.
+//   SVM2 its use of the caller's stack is constant, whatever the script does;
+//   SVM3 the same program, parameters and replies of Commands give the same outcome.
 #pragma once
 
 #include <optional>

@@ -143,7 +143,7 @@ class Attempt {
             Callback<void(Result<std::vector<Item>>)> done);
   // Makes writers and other lock requests wait; a shared lock blocks only writers and exclusive
   // locks. An older transaction takes the locks of younger ones, and never waits for them. Later
-  // reads are as new as the lock, so T1 of client/transactions.h holds from one lock to the next.
+  // reads are as new as the lock, so CTX1 of client/transactions.h holds from one lock to the next.
   void lock(std::string_view key, LockMode how, Callback<void(Result<>)> done);
   // Keys of the bucket, [from, to); empty: no bound.
   void lock_bucket(std::string_view bucket, std::string_view from, std::string_view to,

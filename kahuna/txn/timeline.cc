@@ -13,7 +13,7 @@ void Timeline::read(Time now, WallTime wall) {
   wall_ = wall;
 }
 
-// T3. A timeline that is ahead has lost a tenth of its time since begin(), and may use that again.
+// TML3. A timeline that is ahead has lost a tenth of its time since begin(), and may use that again.
 uint64_t Timeline::window_millis() const {
   constexpr auto kLongest = static_cast<int64_t>(kWindowMillis);
   const int64_t lead = static_cast<int64_t>(millis_of(wanted_)) - (wall_.nanos() / kNanosPerMilli);
@@ -26,7 +26,7 @@ std::optional<Timestamp> Timeline::issue(Time now, WallTime wall, Timestamp abov
   read(now, wall);
   const Timestamp next = std::max(last_version_after(std::max(issued_, above)).next(),
                                   timestamp_of(static_cast<uint64_t>(reading_ / kNanosPerMilli)));
-  // T3. A leader that is elected again observes the end of its own window, and so begins there too.
+  // TML3. A leader that is elected again observes the end of its own window, and so begins there too.
   if (millis_of(above) > std::max({millis_of(issued_), millis_of(wanted_),
                                    static_cast<uint64_t>(reading_ / kNanosPerMilli)}))
     began_ = now;

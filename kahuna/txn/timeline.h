@@ -1,12 +1,12 @@
 // The cluster's timeline: the increasing timestamps that the leader of meta issues.
 //
-//   T1 each timestamp is unique, even, and above all that any leader issued before. A leader issues
+//   TML1 each timestamp is unique, even, and above all that any leader issued before. A leader issues
 //      below the end of a window that it has recorded, and starts above the last recorded end;
-//   T2 the milliseconds follow a wall clock: they jump when it is ahead, and run at nine tenths of
+//   TML2 the milliseconds follow a wall clock: they jump when it is ahead, and run at nine tenths of
 //      its pace when it is behind. A wrong clock only changes the time that a timestamp stands for;
-//   T3 a window ends at most kWindowMillis ahead of the wall clock, or as far ahead as its leader
+//   TML3 a window ends at most kWindowMillis ahead of the wall clock, or as far ahead as its leader
 //      began. So the leads of successive leaders do not add up;
-//   T4 a *room* of unissued numbers follows each timestamp. So a partition's leader can draw the
+//   TML4 a *room* of unissued numbers follows each timestamp. So a partition's leader can draw the
 //      versions in it without a request, and every later timestamp still lies above them.
 //
 // A value. Its caller has confirmed that it leads.
@@ -29,7 +29,7 @@ constexpr Timestamp timestamp_of(uint64_t millis) {
   return Timestamp(millis << 16);
 }
 
-// T4. The first 16 timestamps of a millisecond have wide rooms, and the other 256 narrow ones. So
+// TML4. The first 16 timestamps of a millisecond have wide rooms, and the other 256 narrow ones. So
 // a hot key finds many versions while timestamps are rare. Older programs leave narrow rooms only.
 inline constexpr uint64_t kSpacing = 128, kWideSpacing = 2048;
 constexpr uint64_t room_size(Timestamp known, SemanticLevel level = kCurrentSemanticLevel) {

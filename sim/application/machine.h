@@ -1,9 +1,9 @@
 // A machine that runs one process of an application. It wraps the world's Host, so that a fault can
 // aim at a step of the process.
 //
-//   M1 a step is the end of a turn in which the process has written to a stream or has called
+//   APM1 a step is the end of a turn in which the process has written to a stream or has called
 //      will_wait(). A handshake is no step;
-//   M2 the bytes of a step leave only after the step's observer has returned false, or at release().
+//   APM2 the bytes of a step leave only after the step's observer has returned false, or at release().
 #pragma once
 
 #include <functional>

@@ -1,7 +1,7 @@
 // Pairs the commands of one Redis connection with their replies.
 //
-//   R1 a command between MULTI and EXEC stays open until EXEC, and then gets its own result;
-//   R2 the node gets whole commands. They are unchanged, except that AUTH and HELLO name the user
+//   RCL1 a command between MULTI and EXEC stays open until EXEC, and then gets its own result;
+//   RCL2 the node gets whole commands. They are unchanged, except that AUTH and HELLO name the user
 //      `default`. A node without users accepts any password of that user, so an application keeps
 //      its production credentials, and the server needs no mode for the simulator.
 #pragma once

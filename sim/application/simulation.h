@@ -1,9 +1,9 @@
 // One run of an application: a cluster with production settings, the application's machines, and
 // phases with and without faults. The application decides when the phases change and the run ends.
 //
-//   A1 methods that change a machine or the phase take effect in a later task of the same instant,
+//   APP1 methods that change a machine or the phase take effect in a later task of the same instant,
 //      so they may be called inside a turn;
-//   A2 the cluster's own checkers stop the run as in any other.
+//   APP2 the cluster's own checkers stop the run as in any other.
 #pragma once
 
 #include <deque>

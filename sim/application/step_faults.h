@@ -1,15 +1,15 @@
 // Faults that aim at the steps of an application's processes (machine.h). A test is often over in
 // milliseconds, so faults at drawn times would miss it.
 //
-//   S1 the draws for step k of a machine depend only on the seed, the machine and k. Steps during an
+//   STF1 the draws for step k of a machine depend only on the seed, the machine and k. Steps during an
 //      outage of the machine do not count, so leaving a fault out seldom shifts the later ones;
-//   S2 step k gets a fault with the probability density / (k + offset). Every doubling of a
+//   STF2 step k gets a fault with the probability density / (k + offset). Every doubling of a
 //      process's length adds the same number of faults, so short and long tests both get work done;
-//   S3 in most seeds the other processes seldom get a fault during an outage, since they must
+//   STF3 in most seeds the other processes seldom get a fault during an outage, since they must
 //      overtake the stopped one. Leaving a fault out only raises the probability of the others;
-//   S4 some long pauses end when another process gets a new result, as when it takes over a lock.
+//   STF4 some long pauses end when another process gets a new result, as when it takes over a lock.
 //      A drawn length would seldom end within those few milliseconds;
-//   S5 steps of a process that only polls or waits get few faults, and hardly count for S2.
+//   STF5 steps of a process that only polls or waits get few faults, and hardly count for STF2.
 #pragma once
 
 #include <functional>

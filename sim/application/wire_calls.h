@@ -1,9 +1,9 @@
 // Puts the requests of one Redis or HTTP connection on the timeline, since their libraries report
 // no calls. It lives from the connect to the close, and ignores the native port.
 //
-//   W1 each request is one call with its own reply, however the bytes are split;
-//   W2 the time is linear in the bytes;
-//   W3 connects and handshakes are no work, and show only if they fail. Passwords never show.
+//   WIR1 each request is one call with its own reply, however the bytes are split;
+//   WIR2 the time is linear in the bytes;
+//   WIR3 connects and handshakes are no work, and show only if they fail. Passwords never show.
 #pragma once
 
 #include <memory>

@@ -94,7 +94,7 @@ class OrderSearch {
     std::vector<Need> needs;        // only a scan has several
     bool writes = false, is_taken = false;
     ValueId written = kNothing;
-    uint64_t kind = 0;  // O2
+    uint64_t kind = 0;  // ORD2
   };
   struct Choice {
     size_t taken = 0;
@@ -184,7 +184,7 @@ class OrderSearch {
                              conditions_hold(its.conditions, is_present, value, revision));
   }
 
-  // O3, for a write that fits.
+  // ORD3, for a write that fits.
   bool ends_needed_state(const Action& write) {
     const Need& own = write.needs[0];
     Key& key = keys_[own.key];
@@ -234,7 +234,7 @@ class OrderSearch {
     }
   }
 
-  // O1
+  // ORD1
   void take_reads() {
     EventNumber limit = kNever;
     for (auto at = required_.begin(); at != required_.end() && invoked(*at) < limit; ++work_) {
@@ -248,7 +248,7 @@ class OrderSearch {
 
   EventNumber invoked(size_t index) const { return op(actions_[index].operation).invoked; }
 
-  // O4. False: an earlier visit covers this one.
+  // ORD4. False: an earlier visit covers this one.
   bool visit() {
     for (auto [at, end] = visited_.equal_range(hash_); at != end; ++at, ++work_) {
       const Used* used = &used_[at->second];
@@ -260,7 +260,7 @@ class OrderSearch {
     return true;
   }
 
-  // O5. `first` is the one of the `ready` actions that completes first.
+  // ORD5. `first` is the one of the `ready` actions that completes first.
   std::set<size_t> keys_to_write(std::span<const size_t> ready, const Action& first,
                                  bool are_optional) const {
     std::set<size_t> keys, awaited;

@@ -2,11 +2,11 @@
 //
 // A depth-first search for an order of the operations, as in checker_search.h. Five reductions lose no order:
 //
-//   O1 a read that can come next, and fits the state, does come next;
-//   O2 of writes that no operation can tell apart, the one that completes first comes first;
-//   O3 no write ends a value or revision that a later operation needs, unless a write can restore it;
-//   O4 a state is not visited again with the same or more unknown outcomes used up;
-//   O5 only the key of the first completion advances, and the keys for which a scan waits. Without
+//   ORD1 a read that can come next, and fits the state, does come next;
+//   ORD2 of writes that no operation can tell apart, the one that completes first comes first;
+//   ORD3 no write ends a value or revision that a later operation needs, unless a write can restore it;
+//   ORD4 a state is not visited again with the same or more unknown outcomes used up;
+//   ORD5 only the key of the first completion advances, and the keys for which a scan waits. Without
 //      revisions, an unknown outcome takes effect only while an operation waits for its key.
 //
 // The search knows visited states by a 64-bit hash. Values may repeat, and deletes may have conditions.

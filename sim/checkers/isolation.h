@@ -5,12 +5,12 @@
 // dependencies between transactions (dependencies.h). A cycle among them is an anomaly, in
 // Adya's definitions. The method is that of Elle, Jepsen's checker.
 //
-//   I1 kViolation is certain, provided that all that was ever appended to the keys is in the
+//   ISO1 kViolation is certain, provided that all that was ever appended to the keys is in the
 //      history;
-//   I2 kOk at kStrictSerializable and kSerializable is certain: an order of the transactions
+//   ISO2 kOk at kStrictSerializable and kSerializable is certain: an order of the transactions
 //      explains all that they read. At the other levels, appends that no read shows may hide an
 //      anomaly;
-//   I3 kUndecided: one value was appended to a key twice, or updates of a key got lost where the
+//   ISO3 kUndecided: one value was appended to a key twice, or updates of a key got lost where the
 //      level permits it, so that reads do not show the order.
 #pragma once
 

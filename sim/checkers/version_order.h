@@ -4,8 +4,8 @@
 // its values, and the number of values is enough to describe every other read. Anomalies that show
 // without a look at how transactions depend on each other are found on the way: check_result().
 //
-//   V1 a transaction of unknown outcome took effect exactly if one that did has read a value of it;
-//   V2 values that no read shows come after those that reads show, in an unknown order.
+//   VOR1 a transaction of unknown outcome took effect exactly if one that did has read a value of it;
+//   VOR2 values that no read shows come after those that reads show, in an unknown order.
 //
 // It keeps references to the history.
 #pragma once

@@ -1,7 +1,7 @@
 // A few actors of one client host that work at the same time, and their connections.
 //
-//   RB1 a round has one burst at a time. Later bursts, of any host, continue it until it is full;
-//   RB2 a round is full after a few writes without an outcome, since each doubles the search.
+//   BST1 a round has one burst at a time. Later bursts, of any host, continue it until it is full;
+//   BST2 a round is full after a few writes without an outcome, since each doubles the search.
 #pragma once
 
 #include "kahuna/client/watch.h"

@@ -137,7 +137,7 @@ class CallDraw {
     return round_.leases[number].id != 0 ? number : 0;
   }
 
-  // RT2.
+  // TRS2.
   void fill(Step& step) {
     // The longest time fits the 32 bits of the compat routes. Two long elements make a tree.
     constexpr int64_t kLongTtls = 97, kStride = 37, kValueGap = 10'000, kLongElementBytes = 400;
@@ -155,7 +155,7 @@ class CallDraw {
     aim(step.condition);
   }
 
-  // RT3. Without a read, the condition gets a number that no key has.
+  // TRS3. Without a read, the condition gets a number that no key has.
   void aim(Condition& condition) {
     constexpr int64_t kNoSuchRevision = 1'000'000;
     if (condition.kind == If::kLease) condition.number = int64_t(lease());

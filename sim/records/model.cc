@@ -14,7 +14,7 @@ constexpr int64_t kRoundingMs = 2;  // the server and the transcript both count 
 
 bool holds(const Condition& condition, const Records& records) {
   const Record& record = records[condition.key];
-  // By RT3 the lowest possible revision and version compare as the true ones do.
+  // By TRS3 the lowest possible revision and version compare as the true ones do.
   const int64_t version = !record.exists()      ? 0
                           : record.version != 0 ? record.version
                                                 : record.shown_version + 1;

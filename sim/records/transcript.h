@@ -1,9 +1,9 @@
 // The calls of the workload `records`, in terms that no protocol owns. All client hosts share it.
 //
-//   RT1 a round has keys and leases of its own, so the checker takes each round alone;
-//   RT2 no two writes of a round have the same value, or the same long time to live;
-//   RT3 a condition names only a revision or version that an earlier, completed call has shown;
-//   RT4 times are milliseconds of World::fastest_clock(), which no node's clock outruns.
+//   TRS1 a round has keys and leases of its own, so the checker takes each round alone;
+//   TRS2 no two writes of a round have the same value, or the same long time to live;
+//   TRS3 a condition names only a revision or version that an earlier, completed call has shown;
+//   TRS4 times are milliseconds of World::fastest_clock(), which no node's clock outruns.
 #pragma once
 
 #include <array>

@@ -1,10 +1,10 @@
 // A family is a workload with operations of its own, such as `locks`. One file holds its share of
 // the arrivals, its generator of operations and its checker. sim/cluster/families.cc lists them.
 //
-//   F1 no other family touches a family's keys;
-//   F2 its operations are in the run's History like all others, so counts, reports and the
+//   FAM1 no other family touches a family's keys;
+//   FAM2 its operations are in the run's History like all others, so counts, reports and the
 //      minimiser cover them;
-//   F3 check() reads the History alone, and must accept every correct history.
+//   FAM3 check() reads the History alone, and must accept every correct history.
 #pragma once
 
 #include <memory>

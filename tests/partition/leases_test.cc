@@ -1,4 +1,4 @@
-// The steps that detach a key from a living lease, and the writes that race with them (J4 of lease.h).
+// The steps that detach a key from a living lease, and the writes that race with them (LSE4 of lease.h).
 #include <gtest/gtest.h>
 
 #include "kahuna/partition/format/lease.h"

@@ -38,7 +38,7 @@ class KeyFiller {
     }
     writing_ = true;
     run_range(0, options_.keys - 1);
-    run_range(options_.keys - 1, options_.keys);  // F1
+    run_range(options_.keys - 1, options_.keys);  // FIL1
     if (error_) return fail(*error_);
     return written_;
   }

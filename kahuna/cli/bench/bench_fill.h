@@ -1,7 +1,7 @@
 // Writes the keys of 'kahuna bench' before the measurement.
 //
-//   F1 the last key is written after all others were acknowledged, so an interrupted fill lacks it;
-//   F2 a fill writes no other key. A later run recognizes it by reading a sample of the keys.
+//   FIL1 the last key is written after all others were acknowledged, so an interrupted fill lacks it;
+//   FIL2 a fill writes no other key. A later run recognizes it by reading a sample of the keys.
 #pragma once
 
 #include <cstdint>

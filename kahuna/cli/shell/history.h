@@ -1,8 +1,8 @@
 // The shell's history file, which concurrent shells share.
 //
-//   H1 each statement takes one line: a line end within it is written \n, and a backslash \\;
-//   H2 the file keeps the latest kLinesMax lines; it and its directory are private to the user;
-//   H3 concurrent shells lose no lines, since each locks the file while it writes.
+//   HIS1 each statement takes one line: a line end within it is written \n, and a backslash \\;
+//   HIS2 the file keeps the latest kLinesMax lines; it and its directory are private to the user;
+//   HIS3 concurrent shells lose no lines, since each locks the file while it writes.
 #pragma once
 
 #include <string>

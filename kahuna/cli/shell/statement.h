@@ -1,10 +1,10 @@
 // Splits the input lines of `kahuna shell` into statements, and classifies each as a script, a verb or
 // a shell command.
 //
-//   S1 a line that the script language and a verb of the binary both know is a script, except where
+//   STM1 a line that the script language and a verb of the binary both know is a script, except where
 //      only the verb can be meant: it has flags, or its key is no name of the language (get config/a);
-//   S2 a statement ends with its line, unless the line ends in the middle of a block or bracket;
-//   S3 the END of an IF ends its ELSE IFs, too. Further ENDs alone in the next line are passed over, so
+//   STM2 a statement ends with its line, unless the line ends in the middle of a block or bracket;
+//   STM3 the END of an IF ends its ELSE IFs, too. Further ENDs alone in the next line are passed over, so
 //      that scripts in which each IF has its own mean the same.
 #pragma once
 
@@ -52,7 +52,7 @@ class Statements {
   const std::vector<std::string> verbs_;
   Statement open_;
   size_t lines_ = 0;
-  size_t ends_left_ = 0;  // ENDs that may follow the last statement, by S3
+  size_t ends_left_ = 0;  // ENDs that may follow the last statement, by STM3
 };
 
 }  // namespace kahuna::cli

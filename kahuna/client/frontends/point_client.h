@@ -3,10 +3,10 @@
 // protocol has a subclass, and refuses the operations that it does not offer.
 //
 // Lives on its host's loop.
-//   P1 all requests of a turn are written together;
-//   P2 a connection that has failed is not opened again: later operations fail after kPause;
-//   P3 a write that the server may have executed ends with kUnknown, unless the server says more;
-//   P4 an operation ends by its deadline. The connection ends too if the server sent nothing meanwhile.
+//   PTC1 all requests of a turn are written together;
+//   PTC2 a connection that has failed is not opened again: later operations fail after kPause;
+//   PTC3 a write that the server may have executed ends with kUnknown, unless the server says more;
+//   PTC4 an operation ends by its deadline. The connection ends too if the server sent nothing meanwhile.
 #pragma once
 
 #include <map>

@@ -138,7 +138,7 @@ uint64_t act_as_lock_owner(Call& call, Timestamp age) {
 
 Result<> take_explicit_locks(Call& call, TransactionState& state) {
   ASSIGN_OR_RETURN(txn::ClaimSet wanted, wanted_locks(call.in, state.locks));
-  if (call.backend.service.view().level() < kRenewalsLevel) return {};  // EL2
+  if (call.backend.service.view().level() < kRenewalsLevel) return {};  // XLK2
   while (!wanted.empty() && state.locks_taken + wanted.size() > txn::kClaimsMax)
     wanted.erase(std::prev(wanted.end()));
   if (wanted.empty()) return {};
@@ -146,7 +146,7 @@ Result<> take_explicit_locks(Call& call, TransactionState& state) {
   if (!state.age) RETURN_IF_ERROR(begin_now(call, state));
   RETURN_IF_ERROR(acquire(call, state, wanted));
   SOMETIMES(v1_transaction_takes_locks);
-  // EL1
+  // XLK1
   if (!state.reads.ranges.empty()) state.earlier[state.reads.at].merge(state.reads.ranges);
   state.reads.ranges.clear();
   state.reads.certain.clear();

@@ -1,8 +1,8 @@
 // The explicit locks of an interactive transaction. Its state lists them, and its age names their
 // owner. So any node can renew them, release them, and commit under them.
 //
-//   EL1 a read after a lock takes a new snapshot, and the earlier reads keep their times;
-//   EL2 only a cluster at kRenewalsLevel takes locks, so no older node gets such a state. Below that
+//   XLK1 a read after a lock takes a new snapshot, and the earlier reads keep their times;
+//   XLK2 only a cluster at kRenewalsLevel takes locks, so no older node gets such a state. Below that
 //       level a transaction runs without them, and is just as correct.
 #pragma once
 

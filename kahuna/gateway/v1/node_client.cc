@@ -16,7 +16,7 @@ namespace {
 
 void submit(node::FrontendApi& service, node::Request&& request,
             CountedPtr<node::Responder> responder, uint64_t id) {
-  // NC3. The router does not retry after this code.
+  // NCL3. The router does not retry after this code.
   if (responder->is_abandoned() || service.view().is_closed())
     return responder->answer(
         id, {.error = {ErrorCode::kRemoved, "this node is stopping, or the call was cancelled"}});

@@ -1,9 +1,9 @@
 // The C++ client's interface over the router of this node, for one call. Lives on the call's fiber.
 //
-//   NC1 with a request id, the call's n-th write has the n-th operation id that the request yields.
+//   NCL1 with a request id, the call's n-th write has the n-th operation id that the request yields.
 //       So a retry at any node repeats the ids, gets the recorded replies, and takes the same course;
-//   NC2 each attempt of each request is authorized as one of the native protocol;
-//   NC3 nothing more is sent once the call's client has gone, or the node stops.
+//   NCL2 each attempt of each request is authorized as one of the native protocol;
+//   NCL3 nothing more is sent once the call's client has gone, or the node stops.
 #pragma once
 
 #include <memory>
@@ -64,7 +64,7 @@ class NodeClient final : public client::Client {
   void observe(Timestamp time) { observed_ = std::max(observed_, time); }
   // Takes the latest request for a lock out of the lock's queue, and sends nothing more.
   void withdraw();
-  // Waits until every request has its reply. By NC3, a call that ends earlier may lose requests.
+  // Waits until every request has its reply. By NCL3, a call that ends earlier may lose requests.
   void await_replies(Suspend s);
 
   void set(std::string_view key, std::string_view value, client::SetOptions options,

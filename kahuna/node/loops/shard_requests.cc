@@ -133,7 +133,7 @@ void Shard::on_read(Token token, Result<> granted) {
     });
   request.query.now = groups_->proposer().now(request.partition);
   partition::StateMachine& state = *groups_->state(request.partition);
-  // J3 of partition/format/lease.h. The reply to the lease's last attachment may not have passed here yet.
+  // LSE3 of partition/format/lease.h. The reply to the lease's last attachment may not have passed here yet.
   if (kind.reports_stamp) high_water_.observe({.stamp = state.last_stamp()});
   if (request.query.shows_versions && partition::is_shared_version(state.last_version()))
     request.query.open_version =

@@ -3,10 +3,10 @@
 // keys, and one for its ephemeral keys. Only a cluster below kUniqueVersionsLevel uses the marks:
 // its members cannot thin out the history that unique_versions.h leaves.
 //
-//   SV1 while a key has a mark, each of its writes draws a version above all earlier ones;
-//   SV2 a read shows a version only after the writes from before the mark are applied;
-//   SV3 a mark ends once those writes are applied and the partition has drawn a higher version;
-//   SV4 a mark ends with the term, since the next leader writes above a new timestamp.
+//   SHV1 while a key has a mark, each of its writes draws a version above all earlier ones;
+//   SHV2 a read shows a version only after the writes from before the mark are applied;
+//   SHV3 a mark ends once those writes are applied and the partition has drawn a higher version;
+//   SHV4 a mark ends with the term, since the next leader writes above a new timestamp.
 //
 // Keys share the slots of last_writes.h, so a write may draw a new version without need.
 #pragma once
@@ -30,13 +30,13 @@ std::vector<std::string> keys_shown(const partition::Command& command);
 
 class ShownVersions {
  public:
-  // `last_write` is the entry of the key's last proposed write. Returns the entry of SV2.
+  // `last_write` is the entry of the key's last proposed write. Returns the entry of SHV2.
   Index mark(std::string_view key, Timestamp version, Index last_write = {});
   // Marks all keys until `last`, the end of the log, is applied, so that a scan waits only once.
-  // Returns the entry of SV2.
+  // Returns the entry of SHV2.
   Index mark_all(Index last);
 
-  // SV1, SV3. `last` is the highest version that an earlier command draws.
+  // SHV1, SHV3. `last` is the highest version that an earlier command draws.
   bool needs_new_version(const partition::Command& command, Timestamp last, Index applied = {});
   // The same for a write whose keys are not known.
   bool has_marks(Timestamp last, Index applied = {});

@@ -164,7 +164,7 @@ void EphemeralStores::on_applied(Group& group, Index applied) {
         [this](const std::string& lock) {
           groups_.publish(LockExpired{lock, /*ephemeral=*/true});
         });
-    own(group).store->observe(proposer_.observed());  // SV4
+    own(group).store->observe(proposer_.observed());  // SHV4
     if (own(group).store->has_intents()) intents_alarm_.within(kIntentsInterval);
   }
   auto requests = std::exchange(own(group).requests, {});

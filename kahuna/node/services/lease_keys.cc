@@ -164,7 +164,7 @@ Result<> LeaseKeys::run_pass(Suspend s, const std::string& lease, Sweep& sweep) 
   return {};
 }
 
-// J4.
+// LSE4.
 Result<> LeaseKeys::detach(Suspend s, const std::string& lease, Attachments keys) {
   const Time deadline = fibers_.clock().now() + kSweepStepTimeout;
   const auto notify_lease = [&](bool is_closed) {
@@ -188,7 +188,7 @@ Result<> LeaseKeys::detach(Suspend s, const std::string& lease, Attachments keys
   const uint64_t id = partition::lease_id(lease).value_or(0);
   const std::string body =
       make_body([id](auto& builder) { return leases::CreateDrop(builder, id); });
-  const Watermark start = std::max(service_.view().watermark(), retired.stamp);  // J3
+  const Watermark start = std::max(service_.view().watermark(), retired.stamp);  // LSE3
   std::vector<Request> requests;
   for (const Attachment& each : keys)
     requests.push_back({.command = {.kind = partition::kind_of(partition::RequestKind::LeaseClose),

@@ -2,7 +2,7 @@
 // own partition, so the lease still has its attachment (partition/format/lease.h).
 //
 //   LK1 `lease-show` reads the attached keys, and shows those that belong to the lease;
-//   LK2 a sweep detaches the others (J4). It begins once a lease has got about as many new
+//   LK2 a sweep detaches the others (LSE4). It begins once a lease has got about as many new
 //       attachments as it has in all, so each attachment costs about two reads;
 //   LK3 a full lease refuses a key only after a whole sweep that began after the request.
 //

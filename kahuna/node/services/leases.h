@@ -1,4 +1,4 @@
-// Deletes the keys of expired leases, and then the leases (partition/format/lease.h, J2).
+// Deletes the keys of expired leases, and then the leases (partition/format/lease.h, LSE2).
 //
 // The leader of a lease's partition starts the work. Each later leader repeats it until the lease is gone, which is
 // harmless. Any number of leases may expire at once, and none may wait for another. So each runs on callbacks,

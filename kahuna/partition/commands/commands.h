@@ -71,7 +71,7 @@ Result<Reply> apply_drop(const CommandView& command, Change& change);
 Result<> validate_forget(const CommandView& command);
 Result<Reply> apply_forget(const CommandView& command, Change& change);
 void prefetch_lease(const CommandView& command, StateMachine& state);
-// Whether the key's partition must refuse a write with that attachment (J2 to J4 of format/lease.h).
+// Whether the key's partition must refuse a write with that attachment (LSE2 to LSE4 of format/lease.h).
 bool is_attachment_void(Change& change, uint64_t lease, uint64_t place, Watermark attached);
 void end_lease(Change& change, std::string_view position, const Head& found);
 

@@ -34,7 +34,7 @@ T read(std::string_view bytes) {
   return value;
 }
 
-// The value of an attachment. It ends after `place` unless a place is retired (J4).
+// The value of an attachment. It ends after `place` unless a place is retired (LSE4).
 struct Places {
   uint64_t place = 0;    // for new writes; 0: the next attachment draws one
   uint64_t retired = 0;  // writes with it may still arrive
@@ -144,7 +144,7 @@ void prefetch_lease(const CommandView& command, StateMachine& state) {
   state.prefetch(attachment_position(command.key, view_of((*body)->key())));
 }
 
-// J1.
+// LSE1.
 Result<Reply> apply_attach(const CommandView& command, Change& change) {
   ASSIGN_OR_RETURN(const Head* found, live_lease(command, change));
   if (!found) return no_lease();
@@ -180,7 +180,7 @@ Result<> validate_detach(const CommandView& command) {
   return validate_body<leases::Detach>(command);
 }
 
-// J4. Each step names its place, so a late or repeated one changes nothing.
+// LSE4. Each step names its place, so a late or repeated one changes nothing.
 Result<Reply> apply_detach(const CommandView& command, Change& change) {
   ASSIGN_OR_RETURN(const Head* found, live_lease(command, change));
   if (!found) return no_lease();
@@ -208,7 +208,7 @@ Result<Reply> apply_detach(const CommandView& command, Change& change) {
   return Reply{.outcome = Outcome::kDone, .version = change.version()};
 }
 
-// J4. The record of this operation closes the place.
+// LSE4. The record of this operation closes the place.
 Result<Reply> apply_close(const CommandView& command, Change& change) {
   ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
   const uint64_t lease = (*Body<leases::Drop>::read(command.body))->lease();
@@ -277,7 +277,7 @@ Result<> validate_drop(const CommandView& command) {
   return fail(ErrorCode::kInvalid, "the request's body is malformed");
 }
 
-// J2. The operation's id is the lease's, with the key's place.
+// LSE2. The operation's id is the lease's, with the key's place.
 Result<Reply> apply_drop(const CommandView& command, Change& change) {
   ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
   const uint64_t lease = (*Body<leases::Drop>::read(command.body))->lease();

@@ -1,11 +1,11 @@
 // The retention and the revisions of each prefix that has a quota. A node derives them from its
 // replica of meta, and all its threads read them.
 //
-//   RET1 the narrowest quota on a key decides, and can only shorten the node's own settings;
-//   RET2 a row that only a rule frees becomes a *marker*: a gap (versions.h) with one byte of value.
+//   RUL1 the narrowest quota on a key decides, and can only shorten the node's own settings;
+//   RUL2 a row that only a rule frees becomes a *marker*: a gap (versions.h) with one byte of value.
 //        It shows that the key existed, and fails every read of the value. So replicas need not agree
 //        on the rules, and no command depends on them;
-//   RET3 the usual horizon removes markers and tombstones.
+//   RUL3 the usual horizon removes markers and tombstones.
 #pragma once
 
 #include <atomic>

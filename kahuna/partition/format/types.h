@@ -1,5 +1,5 @@
 // The values that all parts of a partition share: its range, commands, replies and records.
-// P1 to P7 are the invariants of state/state_machine.h, and S1 to S5 those of state/split_merge.h.
+// P1 to P7 are the invariants of state/state_machine.h, and SPM1 to SPM5 those of state/split_merge.h.
 #pragma once
 
 #include <optional>
@@ -151,7 +151,7 @@ enum class DeadlineSet : uint8_t { kAll, kUrgent };
 
 struct Merges {
   uint64_t frozen_for = 0;  // the generation of the left neighbour; 0: the partition is not frozen
-  std::vector<Descriptor> absorbed;  // ids and starts (S5)
+  std::vector<Descriptor> absorbed;  // ids and starts (SPM5)
   DeadlineShifts shifts;
   bool empty() const { return frozen_for == 0 && absorbed.empty() && shifts.by_start.empty(); }
 };
@@ -163,7 +163,7 @@ std::optional<Descriptor> decode_descriptor(std::string_view bytes);
 
 // The range of a partition's ephemeral store: the spaces that begin in the partition.
 Descriptor whole_spaces(Descriptor descriptor);
-// Whether `later` shows that the partition `earlier` was absorbed (S1, S2).
+// Whether `later` shows that the partition `earlier` was absorbed (SPM1, SPM2).
 inline bool was_absorbed(const Descriptor& earlier, const Descriptor& later) {
   return later.id != earlier.id && later.generation > earlier.generation &&
          later.contains(earlier.start);

@@ -1,10 +1,10 @@
 // Indexes derived from a partition's records: names (names.h), counts (key_counts.h) and deadlines. Writes maintain
 // them, and each node makes its own. After an upgrade or a snapshot, an incremental walk rebuilds them.
 //
-//   V1 listings, counts and the schedule of expiry depend on them. A listing or a count is not answered before
+//   DER1 listings, counts and the schedule of expiry depend on them. A listing or a count is not answered before
 //      its index is complete. Validations only skip rows by them (tombstones.h);
-//   V2 a split keeps names and counts. Each half gets the earliest deadlines at once, and a walk finds the others;
-//   V3 the progress row names the entry at which it was saved. An older program does not maintain these indexes, so
+//   DER2 a split keeps names and counts. Each half gets the earliest deadlines at once, and a walk finds the others;
+//   DER3 the progress row names the entry at which it was saved. An older program does not maintain these indexes, so
 //      another applied mark makes them void.
 #pragma once
 

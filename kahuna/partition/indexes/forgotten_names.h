@@ -3,8 +3,8 @@
 // A state machine starts an unknown name above every revision that it has forgotten. While this
 // table is complete, it starts the name where the table says instead, so a new name begins at 0.
 //
-//   F1 the table holds every forgotten name, or it is incomplete for good and takes no memory;
-//   F2 names with equal hashes share the higher revision, so no revision goes back.
+//   FGN1 the table holds every forgotten name, or it is incomplete for good and takes no memory;
+//   FGN2 names with equal hashes share the higher revision, so no revision goes back.
 #pragma once
 
 #include <cstddef>

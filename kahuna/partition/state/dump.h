@@ -1,9 +1,9 @@
 // The query behind backups: raw records in the order of their positions, a page at a time. A request
 // names a position and no partition, so a walk follows splits and merges.
 //
-//   U1 the pages of a walk tile all positions. Of meta's records they hold only the users and the quotas;
-//   U2 a page waits for the intents in its range, as every read does;
-//   U3 a page of changes holds all records written after `since`, tombstones included, and all live
+//   DMP1 the pages of a walk tile all positions. Of meta's records they hold only the users and the quotas;
+//   DMP2 a page waits for the intents in its range, as every read does;
+//   DMP3 a page of changes holds all records written after `since`, tombstones included, and all live
 //      records with a deadline. If the partition has purged a later deletion, the page is whole.
 #pragma once
 

@@ -4,13 +4,13 @@
 // The records stay where they lie. A merge moves a small partition by value: the right partition freezes, and its left
 // neighbour absorbs its content in one entry. If the neighbour refuses, the right partition unfreezes.
 //
-//   S1 a partition keeps its start for life;
-//   S2 the generation of a position's owner rises with every change of that owner's range. Of two descriptors that
+//   SPM1 a partition keeps its start for life;
+//   SPM2 the generation of a position's owner rises with every change of that owner's range. Of two descriptors that
 //      share a position, the higher generation is the later one;
-//   S3 every command names a generation, so a command that arrives twice changes nothing;
-//   S4 a frozen partition applies and reads nothing. It unfreezes only after a refusal, and a
+//   SPM3 every command names a generation, so a command that arrives twice changes nothing;
+//   SPM4 a frozen partition applies and reads nothing. It unfreezes only after a refusal, and a
 //      refusal is final: the generation that the freeze has named has passed;
-//   S5 the owner of the position before an absorbed partition's start never forgets the merge.
+//   SPM5 the owner of the position before an absorbed partition's start never forgets the merge.
 #pragma once
 
 #include <optional>

@@ -1,7 +1,7 @@
 // The server side of an HTTP/1.1 connection. It handles one request at a time, in order.
 //
-//   HP1 the next request is opened when the previous response is complete;
-//   HP2 a response that begins before its whole request has arrived closes the connection.
+//   HTP1 the next request is opened when the previous response is complete;
+//   HTP2 a response that begins before its whole request has arrived closes the connection.
 #pragma once
 
 #include <memory>

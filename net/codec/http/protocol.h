@@ -1,8 +1,8 @@
 // The two halves of a client's connection. The Transport moves bytes and knows no protocol. The
 // Protocol parses and writes messages, and knows no socket.
 //
-//   PT1 only the transport calls the protocol, and never from within a call to the transport;
-//   PT2 the connection is destroyed in a later turn than the call that ended it.
+//   HPR1 only the transport calls the protocol, and never from within a call to the transport;
+//   HPR2 the connection is destroyed in a later turn than the call that ended it.
 #pragma once
 
 #include <functional>

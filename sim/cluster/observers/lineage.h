@@ -1,13 +1,13 @@
 // Checks splits and merges. It tracks the true partitions of a run, as shown by the first replica
 // that applies each entry.
 //
-//   G1 the living partitions tile the space, and a position's owner changes only to a higher generation;
-//   G2 no id is used twice;
-//   G3 a frozen partition has no intents and writes nothing. Only a frozen partition is absorbed, and it stays frozen;
-//   G4 at equal index all replicas have the same range, and all are frozen or none is;
-//   G5 all replicas of a child begin with the same state;
-//   G6 the states on one node do not overlap;
-//   G7 no voter of a living partition is vacated.
+//   LNG1 the living partitions tile the space, and a position's owner changes only to a higher generation;
+//   LNG2 no id is used twice;
+//   LNG3 a frozen partition has no intents and writes nothing. Only a frozen partition is absorbed, and it stays frozen;
+//   LNG4 at equal index all replicas have the same range, and all are frozen or none is;
+//   LNG5 all replicas of a child begin with the same state;
+//   LNG6 the states on one node do not overlap;
+//   LNG7 no voter of a living partition is vacated.
 #pragma once
 
 #include <map>

@@ -1,9 +1,9 @@
 // Checks that partitions keep request ids and receipts valid. Clients cannot tell whether `too-old`
 // was due, so this checker follows the replicas of one process.
 //
-//   RC1 a merge raises the floor above those of both sides only if the table or the entry is full;
-//   RC2 the merged partition has the reply of each carried operation above its floor;
-//   RC3 no other entry raises the floor past a recent reply.
+//   RTC1 a merge raises the floor above those of both sides only if the table or the entry is full;
+//   RTC2 the merged partition has the reply of each carried operation above its floor;
+//   RTC3 no other entry raises the floor past a recent reply.
 #pragma once
 
 #include <deque>

@@ -1,7 +1,7 @@
 // The connections of one client host to the Redis ports of all nodes.
 //
-//   RC1 a command is sent once, and never repeated;
-//   RC2 the client waits for a reply as long as the node runs and the connection passes bytes. So a
+//   RCT1 a command is sent once, and never repeated;
+//   RCT2 the client waits for a reply as long as the node runs and the connection passes bytes. So a
 //       command that a node never answers stays open, and the check after healing reports it.
 #pragma once
 

@@ -75,7 +75,7 @@ class DatabaseRound : public Round {
     names_.insert(names.begin(), names.end());
   }
 
-  // RD1. The writes also hit the name at which the cursor of a SCAN stands.
+  // DBS1. The writes also hit the name at which the cursor of a SCAN stands.
   void scan() {
     constexpr int kPagesMax = 200, kPagesWithWrites = 3;
     const bool has_type = style_.scan == "SCAN" && size_ < kBatch && random().chance(1, 2);

@@ -25,8 +25,8 @@ class Limiter {
 
 // For each counter:
 //
-//   RL1 the answers of increments are distinct, and rise in real time;
-//   RL2 no answer exceeds the increments that had begun by then and were not refused.
+//   LIM1 the answers of increments are distinct, and rise in real time;
+//   LIM2 no answer exceeds the increments that had begun by then and were not refused.
 Judgement check_limiter(const Transcript& transcript);
 
 }  // namespace kahuna::sim::redis

@@ -1,7 +1,7 @@
 // The progress of one attempt: its reads, writes and computation.
 //
-//   AP1 progress extends the deadline, so only a request without a response times out;
-//   AP2 the deadline of a shared or forwarded attempt is fixed. Such an attempt ends while a commit
+//   ATP1 progress extends the deadline, so only a request without a response times out;
+//   ATP2 the deadline of a shared or forwarded attempt is fixed. Such an attempt ends while a commit
 //       would still have time, and its unit then runs alone on its client's node.
 #pragma once
 

@@ -15,7 +15,7 @@ namespace {
 
 // A transaction over several partitions takes as long as so many steps.
 constexpr size_t kStepsMax = 4;
-// PL4. It names the queue and places its receipts. The key itself is neither read nor written.
+// PIP4. It names the queue and places its receipts. The key itself is neither read nor written.
 constexpr std::string_view kCommonAnchor = "redis-pipelines";
 
 using Batch = std::span<const Pipelined>;

@@ -1,14 +1,14 @@
 // Executes a batch of one connection's commands, in their order. A client that sees the effect of
 // one write also sees those of all earlier ones.
 //
-//   PL1 commands that can run together take one step: reads (read_round.h), additions to one key,
+//   PIP1 commands that can run together take one step: reads (read_round.h), additions to one key,
 //       blind writes in one partition, and messages;
-//   PL2 if many steps remain, all commands are tried as one transaction, which the pipelines of
+//   PIP2 if many steps remain, all commands are tried as one transaction, which the pipelines of
 //       a loop share. If that is refused, the steps run one by one. Its messages follow its commit;
-//   PL3 when the cluster fails to execute a step of a batch that writes, the later steps do not begin;
-//   PL4 the wide transactions of two loops abort each other over a single key. So a loop with
+//   PIP3 when the cluster fails to execute a step of a batch that writes, the later steps do not begin;
+//   PIP4 the wide transactions of two loops abort each other over a single key. So a loop with
 //       frequent conflicts sends its pipelines to one common queue, where they share commits;
-//   PL5 a transaction may end between two commands, but not inside an EXEC. The others then go to
+//   PIP5 a transaction may end between two commands, but not inside an EXEC. The others then go to
 //       the end of the queue.
 #pragma once
 

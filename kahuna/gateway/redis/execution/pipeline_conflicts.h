@@ -1,4 +1,4 @@
-// Decides whether the pipelines of a loop join the cluster's common queue (PL4 in pipeline.h).
+// Decides whether the pipelines of a loop join the cluster's common queue (PIP4 in pipeline.h).
 #pragma once
 
 #include <algorithm>

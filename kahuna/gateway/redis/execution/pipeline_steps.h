@@ -1,4 +1,4 @@
-// Divides a batch (pipeline.h) into the steps of PL1.
+// Divides a batch (pipeline.h) into the steps of PIP1.
 #pragma once
 
 #include <span>

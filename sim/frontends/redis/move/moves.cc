@@ -145,7 +145,7 @@ class Moves::MoveRound : public Round {
     }
   }
 
-  // RM1. A new snapshot has a new owner, and its keys arrive one by one.
+  // MOV1. A new snapshot has a new owner, and its keys arrive one by one.
   void check_transactions() {
     const auto before = streaming_state();
     if (!before) return;

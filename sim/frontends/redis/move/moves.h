@@ -1,9 +1,9 @@
 // An import follows a Redis (source.h) into the database of a round (round.h), while importers are
 // killed or overlap, and connections break.
 //
-//   RM1 a reader of the followed keys sees whole transactions, and none that the source lacks;
-//   RM2 after the cut-over the database has each write of the source once, and its own keys unchanged;
-//   RM3 a key whose time is over stays until the cut-over, and no longer.
+//   MOV1 a reader of the followed keys sees whole transactions, and none that the source lacks;
+//   MOV2 after the cut-over the database has each write of the source once, and its own keys unchanged;
+//   MOV3 a key whose time is over stays until the cut-over, and no longer.
 #pragma once
 
 #include "runtime/timer.h"
