@@ -1,6 +1,6 @@
 # The simulated world and its checkers. docs/layering.txt orders the folders.
 kahuna_library(kahuna_sim SUBFOLDERS DEPENDS kahuna_console kahuna_runtime kahuna_raft kahuna_journal kahuna_engine kahuna_partition
-               kahuna_gateway kahuna_node kahuna_client_frontends kahuna_client kahuna_codec kahuna_schemas fmt::fmt
+               kahuna_gateway kahuna_node kahuna_protocol_clients kahuna_client kahuna_codec kahuna_schemas fmt::fmt
                kahuna_access kahuna_follow kahuna_importer kahuna_rdb kahuna_undo kahuna_backup OpenSSL::Crypto
                ALONE libc_guard.cc authority.cc COLD scenarios application+testing
                UNITS world+faults+history+checkers workloads+models http+redis+model+move+etcd cluster+nodes+injectors+observers+run+cli application+testing)

@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include "kahuna/access/secrets.h"
-#include "kahuna/client/frontends/grpc_client.h"
-#include "kahuna/client/frontends/http_client.h"
-#include "kahuna/client/frontends/redis_client.h"
+#include "kahuna/protocol_clients/grpc_client.h"
+#include "kahuna/protocol_clients/http_client.h"
+#include "kahuna/protocol_clients/redis_client.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/client/leases.h"
 #include "kahuna/client/locks.h"

@@ -6,7 +6,7 @@
 #include <deque>
 #include <map>
 
-#include "kahuna/client/frontends/grpc_client.h"
+#include "kahuna/protocol_clients/grpc_client.h"
 #include "kahuna/client/locks.h"
 #include "kahuna/client/scripts.h"
 #include "kahuna/client/transactions.h"

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "kahuna/client/frontends/grpc_client.h"
-#include "kahuna/client/frontends/http_client.h"
-#include "kahuna/client/frontends/redis_client.h"
+#include "kahuna/protocol_clients/grpc_client.h"
+#include "kahuna/protocol_clients/http_client.h"
+#include "kahuna/protocol_clients/redis_client.h"
 #include "kahuna/client/transactions.h"
 #include "runtime/check.h"
 #include "sim/workloads/native_families.h"
@@ -292,7 +292,7 @@ class ClientDriver::Impl final : public Issuer {
     if (!goes_through_door(op) || describe_frontend_error(failed))
       history.note_failure(std::move(failed));
   }
-  // For the clients of kahuna/client/frontends. False: the client cannot express the request.
+  // For the clients of kahuna/protocol_clients. False: the client cannot express the request.
   bool describe_frontend_error(FailedRequest& failed) const {
     Error& error = failed.error;
     failed.api = workload().door == Door::kRedis ? Api::kRedis : Api::kHttp;

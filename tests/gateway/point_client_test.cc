@@ -3,8 +3,8 @@
 
 #include <deque>
 
-#include "kahuna/client/frontends/grpc_client.h"
-#include "kahuna/client/frontends/http_client.h"
+#include "kahuna/protocol_clients/grpc_client.h"
+#include "kahuna/protocol_clients/http_client.h"
 #include "kahuna/gateway/server/server.h"
 #include "net/codec/grpc/frames.h"
 #include "net/codec/grpc/message.h"

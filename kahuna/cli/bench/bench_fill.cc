@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "kahuna/cli/calls/calls.h"
-#include "kahuna/client/frontends/grpc_client.h"
-#include "kahuna/client/frontends/http_client.h"
-#include "kahuna/client/frontends/redis_client.h"
+#include "kahuna/protocol_clients/grpc_client.h"
+#include "kahuna/protocol_clients/http_client.h"
+#include "kahuna/protocol_clients/redis_client.h"
 #include "kahuna/console/progress.h"
 
 namespace kahuna::cli {

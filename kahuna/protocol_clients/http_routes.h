@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "kahuna/client/frontends/point_request.h"
+#include "kahuna/protocol_clients/point_request.h"
 
 namespace kahuna::client {
 

@@ -1,10 +1,10 @@
-#include "kahuna/client/frontends/redis_client.h"
+#include "kahuna/protocol_clients/redis_client.h"
 
 #include <charconv>
 #include <initializer_list>
 #include <utility>
 
-#include "kahuna/client/frontends/point_client.h"
+#include "kahuna/protocol_clients/point_client.h"
 #include "runtime/bytes.h"
 
 namespace kahuna::client {

@@ -1,4 +1,4 @@
-#include "kahuna/client/frontends/point_client.h"
+#include "kahuna/protocol_clients/point_client.h"
 
 #include <algorithm>
 

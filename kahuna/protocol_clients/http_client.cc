@@ -1,4 +1,4 @@
-#include "kahuna/client/frontends/http_client.h"
+#include "kahuna/protocol_clients/http_client.h"
 
 #include <strings.h>
 
@@ -6,7 +6,7 @@
 #include <charconv>
 #include <deque>
 
-#include "kahuna/client/frontends/http_routes.h"
+#include "kahuna/protocol_clients/http_routes.h"
 #include "runtime/bytes.h"
 
 namespace kahuna::client {

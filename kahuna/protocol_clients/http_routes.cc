@@ -1,9 +1,9 @@
-#include "kahuna/client/frontends/http_routes.h"
+#include "kahuna/protocol_clients/http_routes.h"
 
 #include <algorithm>
 #include <charconv>
 
-#include "kahuna/client/frontends/compat_answer.h"
+#include "kahuna/protocol_clients/compat_answer.h"
 #include "kahuna/text/encoding.h"
 #include "kahuna/text/writer.h"
 #include "runtime/bytes.h"

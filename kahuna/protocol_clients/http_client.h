@@ -3,7 +3,7 @@
 
 #include <memory>
 
-#include "kahuna/client/frontends/point_client.h"
+#include "kahuna/protocol_clients/point_client.h"
 
 namespace kahuna::client {
 

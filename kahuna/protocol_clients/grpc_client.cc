@@ -1,10 +1,10 @@
-#include "kahuna/client/frontends/grpc_client.h"
+#include "kahuna/protocol_clients/grpc_client.h"
 
 #include <algorithm>
 #include <protozero/pbf_writer.hpp>
 #include <utility>
 
-#include "kahuna/client/frontends/compat_answer.h"
+#include "kahuna/protocol_clients/compat_answer.h"
 #include "net/codec/grpc/frames.h"
 #include "net/codec/grpc/message.h"
 #include "net/codec/http/h2_client.h"

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "kahuna/client/client.h"
-#include "kahuna/client/frontends/point_request.h"
+#include "kahuna/protocol_clients/point_request.h"
 
 namespace kahuna::client {
 

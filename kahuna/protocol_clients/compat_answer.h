@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "kahuna/client/frontends/point_request.h"
+#include "kahuna/protocol_clients/point_request.h"
 #include "kahuna/txn/timeline.h"
 
 namespace kahuna::client {
