@@ -18,12 +18,6 @@ inline std::unexpected<Error> damaged() {
       "the value of this key is not a valid hash, list, set, sorted set or stream: delete the key");
 }
 
-inline void add_varint(std::string& out, uint64_t number) {
-  append_varint(out, number);
-}
-
-using kahuna::take_varint;
-
 inline bool take_bytes(std::string_view& in, uint64_t size, std::string_view& bytes) {
   if (size > in.size()) return false;
   bytes = in.substr(0, size);
@@ -33,7 +27,7 @@ inline bool take_bytes(std::string_view& in, uint64_t size, std::string_view& by
 
 // A string follows its length, a varint.
 inline void add_string(std::string& out, std::string_view text) {
-  add_varint(out, text.size());
+  append_varint(out, text.size());
   out += text;
 }
 

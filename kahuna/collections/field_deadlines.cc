@@ -54,7 +54,7 @@ Result<> FieldDeadlines::change(std::string_view name, int64_t before, int64_t d
   if (before != 0) RETURN_IF_ERROR(tree_.erase(key_by_deadline(before, name)));
   if (deadline_ms == 0) return tree_.erase(key_by_field(name));
   std::string payload;
-  add_varint(payload, static_cast<uint64_t>(deadline_ms));
+  append_varint(payload, static_cast<uint64_t>(deadline_ms));
   RETURN_IF_ERROR(tree_.put({key_by_field(name), payload}));
   return tree_.put({.key = key_by_deadline(deadline_ms, name)});
 }

@@ -127,10 +127,10 @@ std::string write_header(const Header& header) {
   add_little_endian(out, header.tree, kTreeIdBytes);
   out += stored_type(header);
   for (const uint64_t number : {header.size, header.next_page, header.sequence})
-    add_varint(out, number);
+    append_varint(out, number);
   for (const Root& root : std::span(header.roots).first(trees_of(stored_type(header)))) {
-    add_varint(out, root.height);
-    add_varint(out, root.leaf_bytes);
+    append_varint(out, root.height);
+    append_varint(out, root.leaf_bytes);
     add_string(out, root.node);
   }
   out += header.tail;
@@ -185,7 +185,7 @@ std::string named_payload(Type type, const Element& element, uint64_t sequence) 
   if (type == Type::kSortedSet)
     add_score(payload, element.score);
   else
-    add_varint(payload, sequence);
+    append_varint(payload, sequence);
   if (type == Type::kHash) payload += element.value;
   return payload;
 }

@@ -20,7 +20,7 @@ std::string string_header(uint64_t tree, size_t size, size_t page_bytes, uint64_
                 .next_page = ((size - 1) / page_bytes) + 2,
                 .sequence = sequence};
   header.roots[0].leaf_bytes = size;
-  add_varint(header.roots[0].node, page_bytes);
+  append_varint(header.roots[0].node, page_bytes);
   return write_header(header);
 }
 

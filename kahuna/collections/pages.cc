@@ -80,11 +80,11 @@ Result<> Pages::cut_into_parts(std::string& node, size_t part_bytes,
   if (!storage_->has_large_values())
     return fail(ErrorCode::kTooLarge, "this cluster does not know elements above 1 MiB yet");
   std::string list(kPartsBegin);
-  add_varint(list, node.size());
+  append_varint(list, node.size());
   for (size_t at = 0; at < node.size(); at += part_bytes) {
     RETURN_IF_ERROR(storage_->spend(work_of_bytes(part_bytes)));
     ASSIGN_OR_RETURN(const uint64_t number, allocate());
-    add_varint(list, number);
+    append_varint(list, number);
     pages[number] = node.substr(at, part_bytes);
   }
   node.swap(list);

@@ -162,7 +162,7 @@ Result<std::string> Stream::save() {
   header_.next_page = pages_.next();
   ++header_.sequence;
   header_.tail.clear();
-  for (const uint64_t* number : stored_numbers(summary_)) add_varint(header_.tail, *number);
+  for (const uint64_t* number : stored_numbers(summary_)) append_varint(header_.tail, *number);
   return write_header(header_);
 }
 

@@ -13,7 +13,7 @@ using Consumer = StreamGroups::Consumer;
 template <class... Numbers>
 std::string varints(Numbers... numbers) {
   std::string out;
-  (add_varint(out, static_cast<uint64_t>(numbers)), ...);
+  (append_varint(out, static_cast<uint64_t>(numbers)), ...);
   return out;
 }
 

@@ -44,7 +44,7 @@ constexpr size_t kPageNumberBytes = 4;
 std::string encode(const Child& child) {
   std::string payload, out;
   add_little_endian(payload, child.page, kPageNumberBytes);
-  add_varint(payload, child.count);
+  append_varint(payload, child.count);
   add_entry(out, {child.bound, payload});
   return out;
 }

@@ -3,6 +3,7 @@
 #include "kahuna/collections/encoding.h"
 #include "kahuna/text/encoding.h"
 #include "kahuna/text/writer.h"
+#include "runtime/varint.h"
 #include "schemas/body.h"
 #include "schemas/follow_generated.h"
 #include "schemas/tables.h"
@@ -160,8 +161,8 @@ std::optional<Response> decode_response(std::string_view bytes) {
 }
 
 void pack_command(std::string& out, uint64_t database, std::span<const std::string> args) {
-  collections::add_varint(out, database);
-  collections::add_varint(out, args.size());
+  append_varint(out, database);
+  append_varint(out, args.size());
   for (const std::string& arg : args) collections::add_string(out, arg);
 }
 

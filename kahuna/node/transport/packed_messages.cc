@@ -37,35 +37,19 @@ using Flag = bool raft::Message::*;
 constexpr std::array<Flag, 5> kFlagBits{&raft::Message::unanswered, &raft::Message::quiesce,
                                         &raft::Message::transfer, &raft::Message::rejected,
                                         &raft::Message::needs_snapshot};
-bool take_varint(ByteView& bytes, uint64_t& value) {
-  if (!bytes.empty() && bytes[0] < std::byte{0x80}) {
-    value = std::to_integer<uint64_t>(bytes[0]);
-    bytes = bytes.subspan(1);
-    return true;
-  }
-  value = 0;
-  for (size_t i = 0; i < std::min(bytes.size(), kVarintBytesMax); ++i) {
-    const auto byte = std::to_integer<uint64_t>(bytes[i]);
-    value |= (byte & 0x7f) << (7 * i);
-    if (byte >= 0x80) continue;
-    bytes = bytes.subspan(i + 1);
-    return true;
-  }
-  return false;
-}
 
 struct PackedEntry {
   uint64_t term = 0, kind = 0, level = 0;
-  ByteView payload;
+  std::string_view payload;
 };
 
-bool take_entry(ByteView& bytes, PackedEntry& entry) {
+bool take_entry(std::string_view& bytes, PackedEntry& entry) {
   uint64_t length = 0;
   if (!take_varint(bytes, entry.term) || !take_varint(bytes, entry.kind) ||
       !take_varint(bytes, entry.level) || !take_varint(bytes, length) || length > bytes.size())
     return false;
-  entry.payload = bytes.first(length);
-  bytes = bytes.subspan(length);
+  entry.payload = bytes.substr(0, length);
+  bytes.remove_prefix(length);
   return true;
 }
 
@@ -122,7 +106,7 @@ void PackedWriter::clear() {
 }
 
 [[gnu::flatten]] bool PackedReader::next() {
-  ByteView rest = std::exchange(rest_, {});
+  std::string_view rest = std::exchange(rest_, {});
   uint64_t changed = 0;
   if (!take_varint(rest, changed) || changed >> kNumbers != 0) return false;
   for (; changed != 0; changed &= changed - 1)
@@ -157,7 +141,7 @@ PartitionId PackedReader::group() const {
   for (size_t bit = 0; bit < kFlagBits.size(); ++bit)
     m.*kFlagBits[bit] = (numbers_[kFlags] >> bit & 1) != 0;
   m.entries.reserve(numbers_[kEntries]);  // next() has found so many
-  ByteView rest = entries_;
+  std::string_view rest = entries_;
   PackedEntry entry;
   for (uint64_t i = 1; i <= numbers_[kEntries] && take_entry(rest, entry); ++i)
     m.entries.push_back({Index(numbers_[kPrevIndex] + i), Term(entry.term),

@@ -33,7 +33,7 @@ class PackedWriter {
 class PackedReader {
  public:
   // `bytes` outlive it.
-  explicit PackedReader(ByteView bytes) : rest_(bytes) {}
+  explicit PackedReader(ByteView bytes) : rest_(as_text(bytes)) {}
 
   // Moves to the next message. False: there is none.
   bool next();
@@ -41,8 +41,8 @@ class PackedReader {
   raft::Message message(NodeId from, NodeId to) const;
 
  private:
-  ByteView rest_;
-  ByteView entries_;  // of the current message
+  std::string_view rest_;
+  std::string_view entries_;  // of the current message
   PackedNumbers numbers_{};
 };
 

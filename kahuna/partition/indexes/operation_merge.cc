@@ -34,17 +34,6 @@ OperationRow operation_of(const PackedNumbers& numbers, std::string_view body) {
                     .body = std::string(body)}};
 }
 
-std::optional<uint64_t> take_varint(std::string_view& bytes) {
-  uint64_t number = 0;
-  for (int shift = 0; shift < 64 && !bytes.empty(); shift += 7) {
-    const uint64_t byte = static_cast<uint8_t>(bytes.front());
-    bytes.remove_prefix(1);
-    number |= (byte & 0x7f) << shift;
-    if (byte < 0x80) return number;
-  }
-  return std::nullopt;
-}
-
 bool is_recorded(Outcome outcome) {
   using enum Outcome;
   return outcome == kDone || outcome == kNotSet || outcome == kNotFound || outcome == kUnfit;
@@ -78,24 +67,27 @@ std::string pack_operations(const OperationTable& table, Watermark floor, size_t
 }
 
 Watermark packed_floor(std::string_view packed) {
-  return Watermark(take_varint(packed).value_or(0));
+  uint64_t floor = 0;
+  return Watermark(take_varint(packed, floor) ? floor : 0);
 }
 
 std::optional<CarriedOperations> unpack_operations(std::string_view bytes) {
-  const auto floor = take_varint(bytes);
-  if (!floor) return std::nullopt;
-  CarriedOperations carried{.floor = Watermark(*floor)};
+  uint64_t floor = 0;
+  if (!take_varint(bytes, floor)) return std::nullopt;
+  CarriedOperations carried{.floor = Watermark(floor)};
   Watermark newer(UINT64_MAX);
   for (PackedNumbers numbers{}; !bytes.empty();) {
     for (uint64_t& number : numbers) {
-      const uint64_t zigzag = take_varint(bytes).value_or(0);
+      uint64_t zigzag = 0;
+      if (!take_varint(bytes, zigzag)) return std::nullopt;
       number += (zigzag >> 1) ^ (0 - (zigzag & 1));
     }
-    const auto length = take_varint(bytes);
-    if (!length || *length > std::min(bytes.size(), kReplyBodyBytesMax)) return std::nullopt;
+    uint64_t length = 0;
+    if (!take_varint(bytes, length) || length > std::min(bytes.size(), kReplyBodyBytesMax))
+      return std::nullopt;
     const OperationRow& row =
-        carried.records.emplace_back(operation_of(numbers, bytes.substr(0, *length)));
-    bytes.remove_prefix(*length);
+        carried.records.emplace_back(operation_of(numbers, bytes.substr(0, length)));
+    bytes.remove_prefix(length);
     if (row.stamp >= newer || row.stamp <= carried.floor || !is_recorded(row.reply.outcome))
       return std::nullopt;
     newer = row.stamp;

@@ -40,13 +40,7 @@ uint64_t Unpacker::malformed() {
 
 uint64_t Unpacker::number() {
   uint64_t value = 0;
-  for (int shift = 0; shift < 64 && !rest_.empty(); shift += 7) {
-    const auto byte = static_cast<uint8_t>(rest_.front());
-    rest_.remove_prefix(1);
-    value |= uint64_t{byte & 0x7fU} << shift;
-    if (byte < 0x80) return value;
-  }
-  return malformed();
+  return take_varint(rest_, value) ? value : malformed();
 }
 
 size_t Unpacker::count() {
