@@ -20,15 +20,15 @@ TEST(Stages, CountEachWriteOnceFromItsArrival) {
 
 TEST(Stages, FineRangesAddUpToTheRangesOfMetrics) {
   FineLatencies fine;
-  Latencies coarse;
+  Latencies plain;
   for (const int64_t bound : FineLatencies::kBoundsMicros) {
     for (const int64_t off : {-1, 0, 1}) {
       fine.note(Duration::nanos(bound * 1000 + off));
-      coarse.note(Duration::nanos(bound * 1000 + off));
+      plain.note(Duration::nanos(bound * 1000 + off));
     }
   }
-  EXPECT_EQ(fine.coarse().counts, coarse.counts);
-  EXPECT_EQ(fine.coarse().nanos, coarse.nanos);
+  EXPECT_EQ(coarse(fine).counts, plain.counts);
+  EXPECT_EQ(coarse(fine).nanos, plain.nanos);
 }
 
 }  // namespace

@@ -92,7 +92,7 @@ void add_replica(Exposition& out, const node::NodeStatus& status, PartitionId pa
   out.sample(syncs);
   out.family("etcd_disk_backend_commit_duration_seconds", MetricKind::kHistogram,
              "From the arrival of a write at its leader until it is applied.");
-  out.sample(node::stages_of(status)[static_cast<size_t>(node::Stage::kApplied)].coarse());
+  out.sample(coarse(node::stages_of(status)[static_cast<size_t>(node::Stage::kApplied)]));
   out.family("etcd_network_peer_round_trip_time_seconds", MetricKind::kHistogram,
              "Round-trip time to the peer.");
   for (const node::NodeStatus::Peer& peer : status.peers)

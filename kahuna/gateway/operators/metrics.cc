@@ -138,7 +138,7 @@ void add_writes(Exposition& out, const node::NodeStatus& status) {
              "Time from the arrival of a write at this leader to each stage.");
   const node::StageTimes stages = node::stages_of(status);
   for (size_t i = 0; i < node::kStages.size(); ++i)
-    out.sample(stages[i].coarse(), {{"stage", node::kStages[i]}});
+    out.sample(coarse(stages[i]), {{"stage", node::kStages[i]}});
   out.family("kahuna_journal_sync_seconds", Kind::kHistogram,
              "From an append to the journal until it is on the disk.");
   out.sample(all.syncs);

@@ -14,7 +14,6 @@
 #include <utility>
 
 #include "kahuna/node/api/clients/slow_log.h"
-#include "kahuna/node/api/fine_latencies.h"
 #include "kahuna/node/api/latencies.h"
 #include "runtime/error.h"
 #include "runtime/host.h"

@@ -9,7 +9,6 @@
 #include <string_view>
 
 #include "kahuna/engine/engine.h"
-#include "kahuna/node/api/fine_latencies.h"
 #include "kahuna/node/api/latencies.h"
 #include "runtime/ids.h"
 
