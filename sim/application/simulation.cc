@@ -8,6 +8,9 @@
 namespace kahuna::sim {
 namespace {
 
+// A crash on request may cut the power. The peers of the process notice that after this time.
+constexpr Duration kKeepAlive = Duration::seconds(10);
+
 constexpr Duration kServiceTimeout = Duration::seconds(120);
 constexpr uint64_t kHoursMax = 10'000;
 
@@ -220,6 +223,10 @@ void Simulation::end_faults() {
   if (!was_disturbed) return;
   // Requests that a fault has held back take effect before the test looks at the result.
   world_->run_until(world_->now() + Duration::seconds(2));
+  close_half_open_streams();
+}
+
+void Simulation::close_half_open_streams() {
   // A turn may add a machine.
   for (size_t number = 0; number < machines_.size(); ++number)
     machines_[number].close_half_open_streams();
@@ -240,7 +247,10 @@ Result<> Simulation::inject(std::string_view kind, std::string_view target, Dura
     if (!handle || !world_->running(handle)) return;
     if (kind == "pause") return outages_->pause(handle, length);
     if (kind == "cut") return outages_->cut(handle, length, Direction::kBoth);
-    if (machine) return crash(*machine);
+    if (machine) {
+      world_->call_at(world_->now() + kKeepAlive, [this] { close_half_open_streams(); });
+      return crash(*machine);
+    }
     cluster_->nodes.crash(node, CrashKind::kProcess);
     outages_->add(handle, length, [this, node] { cluster_->nodes.restart(node); });
   });

@@ -71,6 +71,7 @@ class Simulation {
   void stop(Machine& machine, CrashKind kind);
   void crash(Machine& machine);
   void end_faults();
+  void close_half_open_streams();
   RunReport collect();
 
   const RunOptions& options_;
