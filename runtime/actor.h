@@ -1,5 +1,5 @@
 // Actors: state that only its own messages touch, on the fibers of one loop.
-// See docs/architecture.md, "Fibers and actors".
+// See docs/internals/architecture.md, "Fibers and actors".
 //
 //   struct Get { std::string key; Reply<std::string> reply; };
 //   struct Put { std::string key, value; };

@@ -1,4 +1,4 @@
-// The refusal of a feature that waits for a higher level of the cluster (docs/upgrades.md).
+// The refusal of a feature that waits for a higher level of the cluster (docs/guides/upgrades.md).
 #pragma once
 
 #include <string>

@@ -1,6 +1,6 @@
 // The semantic levels, and the first level of each feature. A level fixes the rules for entries, and
 // the formats that nodes write and send. A cluster's level rises when all its members know the next
-// one (kahuna/node/cluster/registry.h). docs/upgrades.md has the effects for users.
+// one (kahuna/node/cluster/registry.h). schemas/formats.md lists their commits.
 #pragma once
 
 #include "runtime/ids.h"

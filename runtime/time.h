@@ -1,7 +1,7 @@
 // Time as types: Duration (a span), Time (a monotonic instant of one node), WallTime (calendar).
 //
 // 1. Monotonic instants of two nodes are not comparable; they never travel in messages.
-// 2. No safety property may depend on WallTime (docs/architecture.md, "Time").
+// 2. No safety property may depend on WallTime (docs/internals/architecture.md, "Time").
 // 3. Only a host (net/, sim/) may construct "now"; everybody else is handed one.
 #pragma once
 

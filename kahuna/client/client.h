@@ -2,7 +2,7 @@
 // on the loop of `host`; use it from that thread only.
 //
 // C1 every write carries an operation id (client, sequence, birth watermark), the same on every
-//    attempt; so a retry after an unknown outcome never executes twice (docs/architecture.md,
+//    attempt; so a retry after an unknown outcome never executes twice (docs/internals/architecture.md,
 //    "Exactly once");
 // C2 an error whose did_it_happen() is kNo means: provably not executed and it never will be;
 //    when some attempt may have been executed and no answer came in time, the error is kUnknown;

@@ -1,4 +1,4 @@
-// Shows and changes a cluster's partitions (docs/partitions.md). Every change names a goal, so it
+// Shows and changes a cluster's partitions (docs/guides/partitions.md). Every change names a goal, so it
 // may be repeated after kUnknown. kVersion: some member runs a version whose partitions are fixed.
 #pragma once
 

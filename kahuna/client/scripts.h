@@ -1,4 +1,4 @@
-// Scripts (docs/scripts.md): short programs that a node runs next to the data, as one transaction.
+// Scripts (docs/reference/script-language.md): short programs that a node runs next to the data, as one transaction.
 //
 //   run_script(host, client, {.text = "let n = get visits return n"}, done);
 //

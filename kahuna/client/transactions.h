@@ -12,7 +12,7 @@
 //      transaction writes the same keys in between;
 //   CTX3 the error kUnknown means that it may have been committed. All others mean that it was not;
 //   CTX4 serializable transactions, Plans and plain writes have one order, which is that of real
-//      time. For that a transaction that only reads may have to restart too (docs/guarantees.md).
+//      time. For that a transaction that only reads may have to restart too (docs/reference/guarantees.md).
 //
 // The client outlives its transactions. If it is destroyed while one runs, `done` is dropped.
 #pragma once

@@ -1,4 +1,4 @@
-// Users and roles (docs/security.md). Both calls need the right admin on all keys.
+// Users and roles (docs/guides/security.md). Both calls need the right admin on all keys.
 #pragma once
 
 #include "kahuna/access/admin_command.h"

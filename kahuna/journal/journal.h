@@ -1,7 +1,7 @@
 // The write-ahead log shared by all Raft groups of a node: one sync per batch, whatever the
 // number of groups. While a sync is in flight everything that arrives joins the next batch.
 //
-// Disk shape: journal/format.md. See also docs/architecture.md, "Durability".
+// Disk shape: journal/format.md. See also docs/internals/architecture.md, "Durability".
 //
 //   J1 a completion reported by append() means: the body of its batch was synced, and so was that
 //      of every batch before it. Their headers were too, unless they are deferred;

@@ -219,7 +219,7 @@ void Protection::warn_of_expiry(Port& port) {
     log_.warn("certificate-expires",
               {{"port", port.name},
                {"text", cli::expiry_text(port.files.certificate, expiry, host_.clock->wall()) +
-                            "; renew it, see docs/security.md"}});
+                            "; renew it, see docs/guides/security.md"}});
   }
 }
 
@@ -233,7 +233,7 @@ void Protection::warn_if_open(const Port& port) {
   log_.warn("unprotected", {{"port", port.name},
                             {"address", to_string(*port.address)},
                             {"text", "other machines reach this port without " + lacks +
-                                         "; see docs/security.md"}});
+                                         "; see docs/guides/security.md"}});
 }
 
 void Protection::audit(const node::AuditLine& line) {

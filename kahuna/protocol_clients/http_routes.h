@@ -1,5 +1,5 @@
 // Encodes operations as HTTP requests, and decodes the responses. There are two sets of routes: those
-// of Kahuna for .NET, and /v1/keys (docs/rest.md).
+// of Kahuna for .NET, and /v1/keys (docs/reference/rest.md).
 #pragma once
 
 #include <string>

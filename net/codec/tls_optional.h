@@ -1,4 +1,4 @@
-// Connections with TLS or without, while a running cluster turns TLS on (docs/security.md).
+// Connections with TLS or without, while a running cluster turns TLS on (docs/guides/security.md).
 //
 //   OPT1 a server decides by the first bytes: only TLS begins with a handshake record;
 //   OPT2 a client tries TLS first. It connects again without TLS only if the server ends the

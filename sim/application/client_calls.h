@@ -1,5 +1,5 @@
 // Classifies the calls of Kahuna's own clients by their texts, such as "lock 'x'.renew()".
-// docs/driver-protocol.md lists the methods. An unknown method counts as a write.
+// docs/reference/driver-protocol.md lists the methods. An unknown method counts as a write.
 #pragma once
 
 #include <string_view>

@@ -1,5 +1,5 @@
 // An application in another process, to which the simulator lends sockets and clocks in lock-step.
-// docs/driver-protocol.md lists the events and the commands.
+// docs/reference/driver-protocol.md lists the events and the commands.
 //
 //   DRV1 simulated time stands still from an event until the driver's `idle`;
 //   DRV2 every command enters the run's hash, except for the text of `fail`, which may hold addresses.

@@ -1,4 +1,4 @@
-// The frames between the simulator and a driver, on a Unix socket (docs/driver-protocol.md).
+// The frames between the simulator and a driver, on a Unix socket (docs/reference/driver-protocol.md).
 // The calls block, and use the real machine even inside a turn.
 #pragma once
 

@@ -15,7 +15,7 @@
 
 namespace kahuna::sim {
 
-// The limits of docs/limits.md that the run has set below those of a real server or client.
+// The limits of docs/reference/limits.md that the run has set below those of a real server or client.
 struct LoweredLimits {
   bool stored_replies = false;
   int64_t stored_replies_max = INT64_MAX;  // of a partition

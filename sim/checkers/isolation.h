@@ -38,7 +38,7 @@ struct IsolationOptions {
   const FamilyDescription* family = nullptr;  // null: all transactions, those without a family, too
 };
 
-// Judgement::kind is one of docs/history-format.md, and `checked` the number of transactions.
+// Judgement::kind is one of docs/reference/history-format.md, and `checked` the number of transactions.
 Judgement check_isolation(const History& history, IsolationOptions options = {});
 
 }  // namespace kahuna::sim

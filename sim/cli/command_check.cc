@@ -22,7 +22,7 @@ constexpr size_t kInputMax = size_t{4} << 30;
 constexpr const char* kHelp =
     R"(kahuna check: check a history of the requests and replies of a store's clients.
 
-  kahuna check FILE          a history file (docs/history-format.md); - reads standard input
+  kahuna check FILE          a history file (docs/reference/history-format.md); - reads standard input
 
   --isolation LEVEL          the level that transactions must meet:
                                strict-serializable   one by one, in the order of real time (default)

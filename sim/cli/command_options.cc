@@ -225,8 +225,8 @@ const char* help_text() {
   kahuna sim --scenario NAME          steer a run into a known bad situation, and prove that it got there
   kahuna sim --scenarios              list them
   kahuna sim --twin --seeds A..B      run each twice in fresh processes and compare every event
-  kahuna sim --drive SOCKET           run an application instead of the workloads (docs/driver-protocol.md)
-  kahuna sim --check FILE             check a history file (docs/history-format.md)
+  kahuna sim --drive SOCKET           run an application instead of the workloads (docs/reference/driver-protocol.md)
+  kahuna sim --check FILE             check a history file (docs/reference/history-format.md)
 
 The seed draws each choice that is not pinned:
   --nodes N --groups N                server nodes, 1..25; user partitions (a scenario has its own)

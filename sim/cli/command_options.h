@@ -1,4 +1,4 @@
-// The options of `kahuna sim`, parsed. docs/simulation.md explains them.
+// The options of `kahuna sim`, parsed. docs/guides/simulator.md explains them.
 #pragma once
 
 #include <optional>

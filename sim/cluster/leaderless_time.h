@@ -1,5 +1,5 @@
 // Sums the time in which some partition has no leader or is frozen. Times to live may stand still
-// meanwhile (docs/keys.md), so model tests do not count it as a delay.
+// meanwhile (docs/guides/keys.md), so model tests do not count it as a delay.
 #pragma once
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-// Checks one round of the workload `contention`. docs/simulation.md lists the rules.
+// Checks one round of the workload `contention`. README.md lists the rules.
 #pragma once
 
 #include "sim/checkers/checker.h"

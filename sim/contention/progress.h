@@ -1,4 +1,4 @@
-// The rules of progress for a round without faults. docs/simulation.md lists them.
+// The rules of progress for a round without faults. README.md lists them.
 #pragma once
 
 #include <optional>

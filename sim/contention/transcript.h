@@ -29,7 +29,7 @@ struct Request {
   std::string pushed, popped;    // a job
   Completion completion = Completion::kOpen;
   std::string error;
-  bool is_of_redis = false;  // then it may share its revisions (docs/redis.md)
+  bool is_of_redis = false;  // then it may share its revisions (docs/reference/redis.md)
   bool stalls = false;       // its client pauses or vanishes, so it may fail or be overtaken
   bool uses_frontend = false;
   bool has_lost = false;      // its condition did not hold, so it has no `adds`

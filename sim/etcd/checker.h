@@ -1,4 +1,4 @@
-// Checks the transcript of an etcd keyspace. docs/simulation.md lists the rules.
+// Checks the transcript of an etcd keyspace. README.md lists the rules.
 #pragma once
 
 #include "sim/checkers/checker.h"

@@ -5,7 +5,7 @@
 
 namespace kahuna::sim::etcd {
 
-// Sends one such call. A reply that docs/etcd.md does not allow goes to Transcript::mismatches.
+// Sends one such call. A reply that docs/reference/etcd.md does not allow goes to Transcript::mismatches.
 void check_maintenance_call(Caller& caller, RandomStream& random);
 
 }  // namespace kahuna::sim::etcd

@@ -213,7 +213,7 @@ class History {
   };
   const Counts& counts() const { return counts_; }
 
-  // One JSON object a line, in event order: docs/history-format.md.
+  // One JSON object a line, in event order: docs/reference/history-format.md.
   std::string to_json_lines() const;
   // The inverse, for histories made elsewhere. kInvalid names the line.
   static Result<History> from_json_lines(std::string_view text);

@@ -1,4 +1,4 @@
-// The types that the fields of a line in a history file must have (docs/history-format.md). A field of
+// The types that the fields of a line in a history file must have (docs/reference/history-format.md). A field of
 // another type would be read as its default, and the verdict would be about another history.
 #pragma once
 

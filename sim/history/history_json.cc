@@ -1,4 +1,4 @@
-// The exported form of a history: docs/history-format.md.
+// The exported form of a history: docs/reference/history-format.md.
 #include <fmt/core.h>
 
 #include <algorithm>

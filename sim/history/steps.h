@@ -1,4 +1,4 @@
-// Writes and parses the steps of transactions, for reports and for history files (docs/history-format.md).
+// Writes and parses the steps of transactions, for reports and for history files (docs/reference/history-format.md).
 #pragma once
 
 #include <span>

@@ -70,7 +70,7 @@ class OrderModel {
   }
 
  private:
-  // docs/guarantees.md, One order.
+  // docs/reference/guarantees.md, One order.
   bool reads_snapshots() const { return test_.state().workload.may_lack(kConfirmLevel); }
   // An empty value deletes the key.
   void write(client::Client& writer, const std::string& key, const std::string& value) {

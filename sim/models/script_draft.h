@@ -1,4 +1,4 @@
-// The commands of one random script, and the result that docs/scripts.md gives each of them. A
+// The commands of one random script, and the result that docs/reference/script-language.md gives each of them. A
 // draft makes no call.
 #pragma once
 

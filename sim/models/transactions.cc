@@ -22,7 +22,7 @@ bool relation_holds(const T& left, client::Condition::Relation relation, const T
   return false;
 }
 
-// The table of conditions in docs/transactions.md.
+// The table of conditions in docs/guides/transactions.md.
 int64_t compared_number(const KeyModel::Key& key, client::Condition::Of of) {
   using Of = client::Condition::Of;
   if (!key.alive) return of == Of::kRevision ? -1 : 0;

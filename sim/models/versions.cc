@@ -1,4 +1,4 @@
-// Reads at the version of a write, and the refusal of unusable versions (docs/guarantees.md).
+// Reads at the version of a write, and the refusal of unusable versions (docs/reference/guarantees.md).
 #include "runtime/probe.h"
 #include "sim/models/key_model.h"
 

@@ -1,4 +1,4 @@
-// Calls as scripts (docs/scripts.md), through the C++ client and through the compat routes.
+// Calls as scripts (docs/reference/script-language.md), through the C++ client and through the compat routes.
 #include <fmt/core.h>
 
 #include "kahuna/client/scripts.h"

@@ -25,7 +25,7 @@ inline constexpr int64_t kShortTtlMsMax = 2'000, kLongTtlMs = 6 * 3'600'000;
 
 enum class Type : uint8_t { kNone, kString, kList };
 
-// As docs/guarantees.md marks such a version.
+// As docs/reference/guarantees.md marks such a version.
 constexpr bool is_unusable(int64_t version) {
   return version % 128 == 124;
 }

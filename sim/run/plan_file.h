@@ -1,5 +1,5 @@
 // A run as a file: what a person reads, changes and replays, and what the minimiser leaves.
-// docs/simulation.md shows one.
+// docs/guides/simulator.md shows one.
 //
 //   kahuna sim plan 1
 //   seed 533

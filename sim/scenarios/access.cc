@@ -3,9 +3,6 @@
 #include <fmt/format.h>
 
 #include "kahuna/access/secrets.h"
-#include "kahuna/protocol_clients/grpc_client.h"
-#include "kahuna/protocol_clients/http_client.h"
-#include "kahuna/protocol_clients/redis_client.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/client/leases.h"
 #include "kahuna/client/locks.h"
@@ -16,6 +13,9 @@
 #include "kahuna/node/transport/wire.h"
 #include "kahuna/node/transport/wire_requests.h"
 #include "kahuna/partition/state/kinds.h"
+#include "kahuna/protocol_clients/grpc_client.h"
+#include "kahuna/protocol_clients/http_client.h"
+#include "kahuna/protocol_clients/redis_client.h"
 #include "sim/scenarios/redis_connection.h"
 #include "sim/scenarios/scenario.h"
 #include "sim/workloads/authority.h"

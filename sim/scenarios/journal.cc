@@ -150,7 +150,7 @@ void one_partition_stops(Stage& s) {
     s.run(Duration::millis(100));
     const raft::Status before = s.status(0, group);
     if (before.durable != before.last.index) continue;
-    // A garbled last write passes for torn (docs/guarantees.md), so a later one must follow the entry.
+    // A garbled last write passes for torn (docs/reference/guarantees.md), so a later one must follow the entry.
     // With one loop, all partitions share its journal.
     std::array<Index, kGroups + 1> ends;
     for (uint64_t each = 0; each <= kGroups; ++each) ends[each] = s.status(0, each).last.index;

@@ -6,12 +6,12 @@
 #include <deque>
 #include <map>
 
-#include "kahuna/protocol_clients/grpc_client.h"
 #include "kahuna/client/locks.h"
 #include "kahuna/client/scripts.h"
 #include "kahuna/client/transactions.h"
 #include "kahuna/client/watch.h"
 #include "kahuna/partition/indexes/transactions.h"
+#include "kahuna/protocol_clients/grpc_client.h"
 #include "sim/frontends/http/connection.h"
 #include "sim/scenarios/redis_connection.h"
 

@@ -1,4 +1,4 @@
-// Tests an application against a simulated cluster under faults (docs/testing-transactions.md).
+// Tests an application against a simulated cluster under faults (docs/guides/test-python.md).
 //
 // Each process is a fiber on a machine of its own. It must take its time, timers and connections
 // from host(). The seeds run in forked children, so call simulate() before any thread starts.

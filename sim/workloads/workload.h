@@ -124,7 +124,7 @@ struct Workload {
 };
 
 // "register,cas,scan,delete,counters,…": names of kinds and families that may exist; see
-// docs/simulation.md.
+// README.md.
 Result<> restrict_workload(Workload& workload, std::string_view list);
 Workload draw_workload(Spec& spec);
 

@@ -114,7 +114,7 @@ TEST_F(SharedLocks, WatchesResumeAfterAnEvent) {
   EXPECT_EQ(run({"watch", "k", "--from", "yesterday"}).status, 2);
 }
 
-// docs/recipes.md: each program, and what it prints.
+// docs/guides/recipes.md: each program, and what it prints.
 TEST_F(SharedLocks, RecipesWork) {
   std::ifstream file(KAHUNA_RECIPES);
   const std::string page((std::istreambuf_iterator<char>(file)), {});

@@ -14,7 +14,7 @@
 namespace kahuna::testing {
 namespace {
 
-// docs/limits.md: requests under way of all clients, what an idle one takes, and the server itself.
+// docs/reference/limits.md: requests under way of all clients, what an idle one takes, and the server itself.
 constexpr size_t kRequestsMib = 512, kIdleBytes = 4096, kServerMib = 128;
 
 // A sanitizer's shadow memory and quarantine count as the server's. Other builds check the limits.

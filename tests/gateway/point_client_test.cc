@@ -3,9 +3,9 @@
 
 #include <deque>
 
+#include "kahuna/gateway/server/server.h"
 #include "kahuna/protocol_clients/grpc_client.h"
 #include "kahuna/protocol_clients/http_client.h"
-#include "kahuna/gateway/server/server.h"
 #include "net/codec/grpc/frames.h"
 #include "net/codec/grpc/message.h"
 #include "tests/client/memory_host.h"

@@ -134,7 +134,7 @@ TEST(Layering, ReplicaPartsUseOnlyEarlierParts) {
   }
 }
 
-// runtime/ is exempt: other projects include its headers by their paths (docs/library.md).
+// runtime/ is exempt: other projects include its headers by their paths (docs/guides/cpp-library.md).
 TEST(Layering, NoFolderHasMoreThan45Files) {
   std::map<fs::path, size_t> files;
   for (const char* top : {"net", "kahuna", "sim"})

@@ -1,4 +1,4 @@
-// Reads the settings of S3 from the environment. docs/s3.md lists the variables.
+// Reads the settings of S3 from the environment. docs/guides/backup.md lists the variables.
 #pragma once
 
 #include <functional>

@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "kahuna/cli/calls/calls.h"
+#include "kahuna/console/progress.h"
 #include "kahuna/protocol_clients/grpc_client.h"
 #include "kahuna/protocol_clients/http_client.h"
 #include "kahuna/protocol_clients/redis_client.h"
-#include "kahuna/console/progress.h"
 
 namespace kahuna::cli {
 namespace {

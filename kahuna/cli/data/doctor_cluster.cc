@@ -25,7 +25,7 @@ std::string advice_for_failed_node(const RollCall& call, const RollCall::Node& n
   if (is_refused && call.members.empty()) return "give --user, --token-file or --tls-cert";
   if (is_refused)
     return "other nodes accept these credentials; give all the same --root-password-file";
-  if (error.reason == Reason::kOtherCluster) return "see 'Two clusters' in docs/membership.md";
+  if (error.reason == Reason::kOtherCluster) return "see 'Two clusters' in docs/guides/members.md";
   if (error.reason == Reason::kTls) return "check --tls-ca, --tls-cert and the node's certificate";
   if (!call.members.empty() && !call.member_at(node) && call.voters_down().empty())
     return "no member has this address; take it out of --endpoints";
@@ -89,7 +89,7 @@ size_t examine_cluster_ids(const std::vector<Json>& statuses, Findings& findings
   findings.fail_if(true, "cluster", text,
                    "if they should be one cluster, stop each node that began on an empty "
                    "directory, was restored a second time, or is left from before a restore, and "
-                   "keep its directory; see 'Two clusters' in docs/membership.md");
+                   "keep its directory; see 'Two clusters' in docs/guides/members.md");
   return clusters.size();
 }
 
@@ -101,14 +101,15 @@ void examine_relayed(World& world, ConnectOptions connect, const RollCall::Node&
   const auto direct = ask<std::string>(world, *make_client(world, connect),
                                        [&](auto& c, auto done) { c.status(node.address, done); });
   if (!direct && direct.error().reason == Reason::kTls)
-    findings.warn_if(true, "certificate", node.status["name"].text + ": " + direct.error().text,
-                     "its certificate must name its advertised address, see docs/security.md");
+    findings.warn_if(
+        true, "certificate", node.status["name"].text + ": " + direct.error().text,
+        "its certificate must name its advertised address, see docs/guides/security.md");
 }
 
 void examine_expiry(const std::string& owner, const tls::Expiry& expiry, WallTime now,
                     Findings& findings) {
   findings.warn_if(is_near(expiry, now), "certificate", expiry_text(owner, expiry, now),
-                   "renew it, see docs/security.md");
+                   "renew it, see docs/guides/security.md");
 }
 
 // Ports that share a certificate share a finding.
@@ -162,7 +163,7 @@ void examine_versions(const Statuses& nodes, Findings& findings) {
     findings.warn_if(names.size() > 1, "version",
                      fmt::format("{} on {}", version.empty() ? "an older version" : version,
                                  fmt::join(its, ", ")),
-                     "finish the upgrade or take it back, see docs/upgrades.md");
+                     "finish the upgrade or take it back, see docs/guides/upgrades.md");
 }
 
 void examine_node(const Json& node, const std::set<std::string>& up, Findings& findings) {
@@ -217,9 +218,10 @@ bool examine_partitions(const Statuses& nodes, const std::set<std::string>& up,
       ++leaderless;
     if (alive == majority || writable == majority) ++fragile;
   }
-  findings.fail_if(stopped > 0, "quorum",
-                   fmt::format("{} of {} partitions have a majority", count - stopped, count),
-                   "bring the nodes back, or see 'Lost quorum' in docs/operations.md");
+  findings.fail_if(
+      stopped > 0, "quorum",
+      fmt::format("{} of {} partitions have a majority", count - stopped, count),
+      "bring the nodes back, or see 'Lost quorum' in docs/guides/disaster-recovery.md");
   if (leaderless > 0)
     findings.fail_if(true, "leaders", fmt::format("partitions without a leader: {}", leaderless),
                      "an election takes seconds, so check network and disks if this lasts");

@@ -1,4 +1,4 @@
-// Keys and values as JSON Lines and as CSV (RFC 4180). docs/backup.md describes both.
+// Keys and values as JSON Lines and as CSV (RFC 4180). docs/reference/backups.md describes both.
 #pragma once
 
 #include <memory>

@@ -29,7 +29,8 @@ Error error_of_refusal(std::string_view name, const keyspace::Reply& reply) {
                                                       std::max<int64_t>(reply.status.compacted, 1),
                                                       reply.status.revision));
     default:
-      return refused(ErrorCode::kInvalid, "refuses the request; docs/etcd.md lists its limits");
+      return refused(ErrorCode::kInvalid,
+                     "refuses the request; docs/reference/etcd.md lists its limits");
   }
 }
 

@@ -1,4 +1,4 @@
-// Divides the one setting for memory among the parts of a node. docs/limits.md has the table.
+// Divides the one setting for memory among the parts of a node. docs/reference/limits.md has the table.
 #pragma once
 
 #include <cstddef>

@@ -126,7 +126,8 @@ void ServerVerb::declare_timing(Syntax& syntax) {
          "of a Redis command or native frame");
   syntax.alias("--http-patience-ms");
   number(syntax, "--request-timeout-ms", options_.request_timeout, {1, 300'000},
-         "milliseconds for a request that names no timeout");
+         "milliseconds for a leader transfer, and for a native request without a timeout; other "
+         "protocols have their own timeouts");
   number(syntax, "--stop-delay-ms", options_.stop_delay, {0, 300'000},
          "milliseconds for which a stopping node reports itself unready and still serves, if a "
          "load balancer polls its readiness");

@@ -60,7 +60,8 @@ class LockVerb : public Verb {
  protected:
   void declare_program(Syntax& syntax) {
     syntax.runs_program = true;
-    syntax.rest("command", command_, "a program and its arguments, after --; see docs/locks.md");
+    syntax.rest("command", command_,
+                "a program and its arguments, after --; see docs/guides/locks.md");
     syntax.option("--release-on-exit", releases_on_exit_,
                   "release when the program exits, although processes that it started still run");
   }

@@ -85,7 +85,7 @@ Result<std::string> check_removal(World& world, client::Client& client,
   if (waiting == 0) return redundancy.removal_warning(name);
   std::string need = fmt::format(
       "'{}' holds replicas of partitions that have no majority ({}); keep its directory, and start "
-      "it again, or see 'Lost quorum' in docs/operations.md",
+      "it again, or see 'Lost quorum' in docs/guides/disaster-recovery.md",
       name, waiting);
   if (is_forced) return need;
   return fail(ErrorCode::kInvalid, need + "; --force records the removal all the same");

@@ -20,7 +20,7 @@ struct MemberList {
     bool is_awaited = false;       // a partition has not finished adding it
     bool is_unknown = false;       // a partition may still add or need it
 
-    // One of the states of docs/membership.md.
+    // One of the states of docs/guides/members.md.
     std::string state() const;
   };
   std::vector<Member> members;

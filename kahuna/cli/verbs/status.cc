@@ -75,7 +75,7 @@ std::string outage_of(const RollCall& call, const node::Redundancy& redundancy) 
   for (const std::string& name : call.hung_nodes())
     down += (down.empty() ? "the disk of " : ", the disk of ") + name;
   return fmt::format(
-      "{} of {} partitions have no quorum; {}; see 'Lost quorum' in docs/operations.md", stopped,
+      "{} of {} partitions have no quorum; {}; see 'Lost quorum' in docs/guides/disaster-recovery.md", stopped,
       std::max(stopped, call.partitions()),
       down.empty() ? "the nodes do not reach each other" : "down: " + down);
 }

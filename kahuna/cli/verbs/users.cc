@@ -80,7 +80,7 @@ class AdminVerb : public Verb {
     if (all.is_draft && !all.is_empty())
       console::print_error(
           "kahuna: warning: every client has all rights until a node starts with "
-          "--root-password-file (docs/security.md)\n");
+          "--root-password-file (docs/guides/security.md)\n");
   }
 
   std::string verb_, what_;

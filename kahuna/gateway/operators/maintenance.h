@@ -1,4 +1,4 @@
-// The routes /maintenance/can-stop and /maintenance/can-remove (docs/operations.md).
+// The routes /maintenance/can-stop and /maintenance/can-remove (docs/guides/members.md).
 #pragma once
 
 #include <memory>

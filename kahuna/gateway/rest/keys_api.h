@@ -1,5 +1,5 @@
 // The plain REST API for curl and browsers: /v1/keys/KEY, with raw bytes as bodies, revisions as
-// ETags, and changes as server-sent events. docs/rest.md and /v1/openapi.json describe it.
+// ETags, and changes as server-sent events. docs/reference/rest.md and /v1/openapi.json describe it.
 #pragma once
 
 #include <map>

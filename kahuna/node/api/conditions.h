@@ -1,5 +1,5 @@
 // The one list of what can be wrong with a node, with advice. `kahuna status`, `kahuna doctor`,
-// /readyz, the metrics and the dashboard all show it (docs/operations.md#conditions).
+// /readyz, the metrics and the dashboard all show it (docs/reference/conditions.md).
 //
 //   CND1 a condition makes a node unready only if the node serves nothing, or another one serves
 //        better. So a full cluster, or one stopped partition, does not empty a load balancer;

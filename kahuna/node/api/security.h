@@ -18,7 +18,7 @@ namespace kahuna::node {
 inline constexpr std::string_view kTlsRequiredSetting = "tls-required";
 
 struct AuditLine {
-  std::string_view action;  // docs/security.md lists them
+  std::string_view action;  // docs/reference/permissions.md lists them
   std::string user;         // empty: not known
   std::string_view protocol;
   std::string from, text;

@@ -1,5 +1,5 @@
 // Answers kReportsRequest. Its key names a report, its body has the parameters as JSON, and the body
-// of the response is the report as JSON. docs/usage.md describes the reports.
+// of the response is the report as JSON. docs/guides/quotas.md describes the reports.
 #pragma once
 
 #include "kahuna/node/operations/backup_scheduler.h"

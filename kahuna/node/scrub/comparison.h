@@ -1,4 +1,4 @@
-// Compares the replicas of each partition that this node leads (docs/repair.md#replicas-that-differ).
+// Compares the replicas of each partition that this node leads (docs/guides/repair.md#replicas-that-differ).
 // The leader proposes an entry, each replica hashes its state at that index, and this node polls them.
 //
 //   CMP1 only hashes of one index are compared, so a replica that lags raises no alarm;

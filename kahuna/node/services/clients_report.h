@@ -1,6 +1,6 @@
 // Answers kClientsRequest for the whole cluster: lists the connections of clients by their work,
 // lists slow requests and open transactions, and ends connections and transactions.
-// docs/sharing.md describes the reports.
+// docs/guides/noisy-clients.md describes the reports.
 //
 // The request's key is the command: "list", "slow", "close ADDRESS", "close HOST",
 // "close-user NAME", "transactions" or "end ID". Its limit is the number of rows. The response's body is JSON.

@@ -87,8 +87,8 @@ Result<bool> CommitRun::prepare_and_check(CommitKeys& keys) {
     world_.locks.on_conflict(changed);
     refusal_ = partition::conflict_body(changed);
   }
-    if (holds && *holds) holds = keys.check(at);
-    if (!holds || !*holds) return holds;
+  if (holds && *holds) holds = keys.check(at);
+  if (!holds || !*holds) return holds;
   if (has_outcome_) SOMETIMES(reads_hold_at_the_commit_time);
   commit_ = at;
   return true;

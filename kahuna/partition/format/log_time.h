@@ -1,5 +1,5 @@
 // Log time: a partition's own, in milliseconds from its founding, the clock of leases and of all
-// that expires (docs/architecture.md, "Time"). Whoever leads stamps every command it proposes;
+// that expires (docs/internals/architecture.md, "Time"). Whoever leads stamps every command it proposes;
 // what is applied is state (P7).
 //
 //   L1 stamps never decrease along the log;

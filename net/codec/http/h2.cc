@@ -281,7 +281,8 @@ void H2Protocol::submit(H2Stream& stream) {
   // A response that is whole and has no body is one frame: gRPC's errors come so.
   const bool is_all = stream.has_ended && stream.body.empty() && stream.trailers.empty();
   nghttp2_data_provider body = H2Callbacks::body_of(stream);
-  if (nghttp2_submit_response(session_, stream.id, all.data(), all.size(), is_all ? nullptr : &body) != 0)
+  if (nghttp2_submit_response(session_, stream.id, all.data(), all.size(),
+                              is_all ? nullptr : &body) != 0)
     nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, stream.id, NGHTTP2_INTERNAL_ERROR);
   Headers().swap(stream.headers);
 }

@@ -1,6 +1,6 @@
 // A client of REST or of gRPC on one client host. It sends each request once, to any node.
 //
-//   HA1 an error other than kUnknown means that nothing was changed (docs/guarantees.md);
+//   HA1 an error other than kUnknown means that nothing was changed (docs/reference/guarantees.md);
 //   HA2 a call ends at the client's timeout, but its request stays on the connection. A node that
 //       never answers it, while the connection lives and the node runs, violates the run;
 //   HA3 so does a reply that is malformed, or whose status or type the manual does not name.

@@ -105,7 +105,7 @@ Result<Message> call_v1(Arrival& arrival, const Method& method, const Fields& re
   return reply;
 }
 
-// For a request id (docs/api.md). None: the request for a status has failed.
+// For a request id (docs/reference/api.md). None: the request for a status has failed.
 static std::optional<int64_t> recent_watermark(Arrival& arrival) {
   static constexpr Method kStatus = v1_method("/kahuna.v1.Cluster/Status");
   constexpr Duration kRecent = Duration::seconds(5);

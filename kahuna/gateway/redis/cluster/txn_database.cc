@@ -345,8 +345,10 @@ bool TxnDatabase::only_drains() const {
 void TxnDatabase::write_value(std::string_view key, const Slot& slot) {
   const bool leaves_lease =
       cluster_.service.view().level() >= kKeptFieldsLevel ? slot.leaves_lease : slot.sets_expiry;
-  if (slot.sets_expiry && leaves_lease) return attempt_.put(key, *slot.value, duration_of(slot.ttl_ms));
-  if (slot.sets_expiry) return attempt_.put_keeping_lease(key, *slot.value, duration_of(slot.ttl_ms));
+  if (slot.sets_expiry && leaves_lease)
+    return attempt_.put(key, *slot.value, duration_of(slot.ttl_ms));
+  if (slot.sets_expiry)
+    return attempt_.put_keeping_lease(key, *slot.value, duration_of(slot.ttl_ms));
   if (leaves_lease) return attempt_.put_keeping_ttl(key, *slot.value);
   attempt_.replace(key, *slot.value);
 }

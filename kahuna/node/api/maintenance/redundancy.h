@@ -1,5 +1,5 @@
 // Decides from the statuses of all nodes that answer whether the cluster can do without one of them
-// (docs/operations.md#stop-and-restart-a-node). The command line and the HTTP route share it.
+// (docs/guides/members.md). The command line and the HTTP route share it.
 //
 // A voter is *in sync* if it answers, serves, has a working disk, is not stopping, and has a whole
 // log near its leader's. A node that does not answer counts as down, so doubt means "not safe".

@@ -132,7 +132,6 @@ class GroupTable : public Lifetime {
   Token next_own_token() { return next_own_token_--; }
 
  private:
-
   Clock& clock_;
   Scheduler& scheduler_;
   GroupHooks& hooks_;
