@@ -129,7 +129,7 @@ class Selections(Project):
         self.assertIn("\n  etcd_clients: ./dev etcd-clients\n", self.output)
         self.assertEqual(re.findall("UNEXPECTED (.*)", self.output), [
             "a: no browser", "b: it gives no reason", "c: needs root", "d: it is disabled", "e/Jedis: mvn: no network",
-            "f: Python's unittest skipped 1 of its tests", "g: it ran no test", "h: it ran no test", "i: Node.js skipped 2 of its tests",
+            "f: Python's unittest skipped 1 of its tests", "g, h: it ran no test", "i: Node.js skipped 2 of its tests",
             "j: GoogleTest skipped 2 of its tests", "k: ./dev etcd-clients", "planted_bugs: no tool"])
         self.dev("test", "-L", "more", "--strict", status=1)
         self.assertCountEqual(self.output.rpartition("FAILED:")[2].split(), [*"abcdefghijk", "planted_bugs"])

@@ -2,6 +2,7 @@
 
 A test skips itself with GTEST_SKIP or the exit status 77. A test that leaves out a part prints `left out PART: REASON`.
 """
+import collections
 import fnmatch
 import re
 from collections.abc import Iterator
@@ -11,6 +12,7 @@ from typing import NamedTuple
 from ctest import Result
 
 EXPECTED = Path(__file__).with_name("expected_skips.txt")
+NAMES_SHOWN = 3  # for one expected reason
 
 # The lines by which a test that has passed shows that it did not run whole.
 PARTS = [
@@ -59,7 +61,11 @@ def print_skips(results: list[Result], is_strict: bool) -> None:
     skips = sorted(skip for result in results for skip in skips_in(result))
     print("\nLeft out:" if skips else "\nNone of the selected tests left anything out.")
     unexpected = [skip for skip in skips if not is_expected(skip)]
+    names_by_reason = collections.defaultdict(list)
     for skip in skips:
-        print(f"  {'UNEXPECTED ' if skip in unexpected else ''}{skip.name}: {skip.reason}")
+        names_by_reason[skip in unexpected, skip.reason].append(skip.name)
+    for (is_unexpected, reason), names in names_by_reason.items():
+        more = f" and {len(names) - NAMES_SHOWN} more" if len(names) > NAMES_SHOWN and not is_unexpected else ""
+        print(f"  {'UNEXPECTED ' * is_unexpected}{', '.join(names[:NAMES_SHOWN] if more else names)}{more}: {reason}")
     if is_strict and unexpected:
         print(f"Failed: {len(unexpected)} unexpected. Install what is missing, or list the skip in tests/runner/{EXPECTED.name}.")
