@@ -9,8 +9,8 @@ library_packages=('libboost-context1\.(8[1-9]|9[0-9])-dev' librocksdb-dev libfla
   libnghttp2-dev libedit-dev libsystemd-dev libmimalloc-dev 'liblua5\.1-0-dev' libzstd-dev zlib1g-dev
   libexpat1-dev liblzf-dev 'libcurl4-(openssl|gnutls)-dev')
 clang_packages=(clang-19 libclang-rt-19-dev lld-19 llvm-19)
-format_packages=(clang-format-22 python3)  # tests/lint says why this release
-lint_packages=("${format_packages[@]}" clang-tidy-22 shellcheck python3-pip npm)
+format_packages=(clang-format-22 python3 python3-pip npm)  # tests/lint says why this release
+lint_packages=("${format_packages[@]}" clang-tidy-22 shellcheck)
 # Each test names its own packages in tests/CMakeLists.txt.
 bundled_packages=('libcurl4(t64)?')  # the archive holds it, although the program does not link it
 packaging_packages=(dpkg-dev file python3 python3-pip python3-setuptools python3-wheel patchelf openssl "${bundled_packages[@]}")

@@ -22,6 +22,8 @@ CASES = {
     "shellcheck": ("script", '#!/bin/sh\nls "$1"\n', "#!/bin/sh\nls $1\n", "SC2086"),
     "eslint": ("a.ts", "export const a = 1;\n", "export const a: any = 1;\n", "no-explicit-any"),
     "go vet": ("go/a.go", "package a\n", "package a\n\nfunc F(a int) { a = a }\n", "self-assignment"),
+    "ruff format": ("loose.py", "a = 1\n", "a  = 1\n", "loose.py"),
+    "prettier": ("loose.mjs", "export const a = 1;\n", "export const a = 1\n", "loose.mjs"),
     "clang-format": ("lone.h", "int f();\n", "int  f();\n", "clang-format-violations"),
     "clang-tidy": ("new.h", "int g();\n", "int BadName();\n", "identifier-naming"),
 }
@@ -39,7 +41,7 @@ class Lint(unittest.TestCase):
         (self.place / "kahuna/lint/tools").symlink_to(cache.FOLDER / "tools")
         for name in "tests/lint", "tests/harness":
             shutil.copytree(ROOT / name, self.root / name)
-        for name in ".clang-format", ".clang-tidy", ".gitignore", "ruff.toml":
+        for name in ".clang-format", ".clang-tidy", ".gitignore", ".prettierrc.json", "ruff.toml":
             shutil.copy(ROOT / name, self.root)
         self.write({"old.py": "import os\n", "old.h": "int  OldName();\n", "go/go.mod": "module a\n"})
         for line in "init", "add .", "-c user.name=test -c user.email=test@example.org commit --no-gpg-sign -m old", "rev-parse HEAD":
@@ -78,7 +80,7 @@ class Lint(unittest.TestCase):
         self.assertEqual(self.lint(), {})
         for name in "ruff.toml", ".clang-tidy":
             self.edit(name, "^", "# changed\n")
-        self.assertCountEqual(self.lint(), ["ruff", "clang-tidy"])
+        self.assertCountEqual(self.lint(), ["ruff", "ruff format", "clang-tidy"])
 
     def test_includes_and_flags_are_in_the_key_and_failures_are_not_kept(self) -> None:
         self.lint()
@@ -90,6 +92,14 @@ class Lint(unittest.TestCase):
         for _ in range(2):
             self.assertCountEqual(self.lint(status=1), ["clang-format", "clang-tidy"])
             self.assertIn("'old.h' file not found", self.output)
+
+    def test_format_mends_new_files_and_leaves_old_ones(self) -> None:
+        cases = [CASES[tool] for tool in ("ruff format", "prettier", "clang-format")]
+        self.write({name: faulty for name, _, faulty, _ in cases})
+        self.lint("--format")
+        for name, clean, *_ in cases:
+            self.assertEqual((self.root / name).read_text(), clean)
+        self.assertEqual((self.root / "old.h").read_text(), "int  OldName();\n")
 
     def test_units_with_colliding_names_pass(self) -> None:
         self.write(dict.fromkeys(["a.cc", "b.cc"], "static int same = 1;\n"))

@@ -3,6 +3,7 @@ import os
 import sys
 from collections.abc import Callable
 from pathlib import Path
+from typing import NamedTuple
 
 from cache import Entry
 from sources import all_in
@@ -20,10 +21,30 @@ def check_uncached(files: list[str], settings: object, inputs: list[str], check:
     return Outcome(passed, len(pending))
 
 
-def clang_format(files: list[str]) -> Outcome:
-    program = "clang-format-22"  # releases differ in their output, and Debian 12 and 13 both have this one
-    outcome = check_uncached(files, version(program), [".clang-format"], lambda pending: passes(program, "--dry-run", "-Werror", *pending))
-    if not outcome.passed:
+class Formatter(NamedTuple):
+    language: str
+    command: Callable[[], list[str | Path]]  # installs the program at its first call
+    check: list[str]
+    write: list[str]
+    inputs: list[str]
+
+
+CLANG_FORMAT = "clang-format-22"  # releases differ in their output, and Debian 12 and 13 both have this one
+FORMATTERS = {
+    "ruff format": Formatter("python", lambda: [python_tools() / "bin/ruff", "format", "--no-cache"], ["--check"], [],
+                             ["ruff.toml", "clients/python/pyproject.toml", *PIP_FILES]),
+    "prettier": Formatter("javascript", lambda: [node_tools() / "node_modules/.bin/prettier"], ["--check"], ["--write"],
+                          [".prettierrc.json", *NPM_FILES]),
+    "clang-format": Formatter("c++", lambda: [CLANG_FORMAT], ["--dry-run", "-Werror"], ["-i"], [".clang-format"]),
+}
+
+
+def format_with(name: str, writes: bool, files: list[str]) -> Outcome:
+    tool = FORMATTERS[name]
+    settings = version(CLANG_FORMAT) if tool.language == "c++" else name
+    outcome = check_uncached(files, settings, [path for path in tool.inputs if os.path.exists(path)],
+                             lambda pending: passes(*tool.command(), *(tool.write if writes else tool.check), *pending))
+    if not outcome.passed and not writes:
         print("lint: ./dev fmt mends the format", flush=True)
     return outcome
 
