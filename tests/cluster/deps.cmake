@@ -16,5 +16,5 @@ set(deps kahuna_test_cluster kahuna_script)
 # The tests start the binary that lies beside them in the build tree, or the one KAHUNA_BINARY names.
 cmake_language(DEFER CALL add_dependencies cluster_tests kahuna)
 set_source_files_properties(${CMAKE_CURRENT_SOURCE_DIR}/cluster/locks_test.cc PROPERTIES
-  COMPILE_DEFINITIONS KAHUNA_RECIPES="${PROJECT_SOURCE_DIR}/docs/recipes.md")
-set(suite WAITS SLOW SHARED PACKAGES iproute2 curl bsdutils COVERS kahuna/main kahuna/cli docs/recipes.md tests/script/recorded.jsonl)
+  COMPILE_DEFINITIONS KAHUNA_RECIPES="${PROJECT_SOURCE_DIR}/docs/guides/recipes.md")
+set(suite WAITS SLOW SHARED PACKAGES iproute2 curl bsdutils COVERS kahuna/main kahuna/cli docs/guides/recipes.md tests/script/recorded.jsonl)

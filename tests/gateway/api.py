@@ -513,7 +513,7 @@ class Protocol(Case):
         self.assertLessEqual(set(re.findall(r'"#/components/schemas/([^"]+)"', text)), set(document["components"]["schemas"]))
 
     def test_the_manual_is_right(self):
-        examples = re.findall(r"(?s)```sh\n(.*?)```", (ROOT / "docs/api.md").read_text())
+        examples = re.findall(r"(?s)```sh\n(.*?)```", (ROOT / "docs/reference/api.md").read_text())
         script = "\n".join(each for each in examples if "api " in each).replace(":8081", f":{PORTS[0]}")
         printed = subprocess.run(["bash", "-ec", script], stdout=subprocess.PIPE, text=True, check=True).stdout
         self.assertEqual(printed.splitlines(), re.findall(r"# prints (.*)", script))

@@ -6,10 +6,17 @@ import pathlib
 import re
 import shutil
 import sys
+import textwrap
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import reserve_port
 from install.steps import BUILD, PLACE, SOURCE, run, start, until_success
+
+
+def check_guide():
+    """The guide opens with lines of the example that check_installed() builds and runs."""
+    excerpt = re.search(r"(?s)```cpp\n(.*?)```", (SOURCE / "docs/guides/cpp-library.md").read_text())[1]
+    assert textwrap.indent(excerpt, "  ") in (SOURCE / "examples/client.cc").read_text(), "the guide differs from examples/client.cc"
 
 
 def check_installed():
@@ -56,5 +63,6 @@ def check_fetched():
     assert "libkahuna_sim.a" in run("ninja", "-C", built, "-t", "commands", "kahuna_sim")
 
 
+check_guide()
 check_installed()
 check_fetched()

@@ -1,2 +1,2 @@
 set(deps kahuna_script kahuna_runtime)
-set(suite COVERS docs/scripts.md)
+set(suite COVERS docs/reference/script-language.md)

@@ -1,4 +1,5 @@
-// The examples of docs/scripts.md answer as the page says. Each section begins without keys.
+// The examples of docs/reference/script-language.md answer as the page says. Each section begins
+// without keys.
 #include <fstream>
 #include <sstream>
 
@@ -13,7 +14,7 @@ struct Example {
 };
 
 std::vector<std::string> lines_of_page() {
-  std::ifstream file(std::string(KAHUNA_SOURCE_DIR) + "/docs/scripts.md");
+  std::ifstream file(std::string(KAHUNA_SOURCE_DIR) + "/docs/reference/script-language.md");
   std::vector<std::string> lines;
   for (std::string line; std::getline(file, line);) lines.push_back(line);
   return lines;
