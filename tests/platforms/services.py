@@ -44,7 +44,7 @@ def private_network() -> Iterator[None]:
 
 
 def issue_certificates(folder: Path) -> None:
-    """Writes NAME.pem and NAME.key for ca, n1 and s3, as docs/security.md does."""
+    """Writes NAME.pem and NAME.key for ca, n1 and s3, as docs/guides/security.md does."""
     def issue(name: str, options: str) -> None:
         run(*f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -keyout {name}.key -out {name}.pem {options}".split(),
             cwd=folder)

@@ -59,7 +59,7 @@ class Manual(unittest.TestCase):
         subprocess.run([sys.executable, ROOT / "clients/generate.py", "--check"], check=True)
         version = output_of("version").split()[1]
         self.assertIn(f'"{version}"', (ROOT / "kahuna/client/version.h").read_text())
-        self.assertIn(f"This is release {version}.", prose_of("docs/upgrades.md"))
+        self.assertIn(f"This is release {version}.", prose_of("docs/guides/upgrades.md"))
 
 
 if __name__ == "__main__":

@@ -118,7 +118,8 @@ class Entry(Secured):
 
     def test_the_certificates_of_the_manual_pass_strict_checks(self) -> None:
         os.mkdir("manual")
-        commands = re.findall(r"```sh\n(.*?)```", read(TESTS.parent / "docs/security.md"), re.S)[0]
+        example = re.findall(r"```console\n(.*?)```", read(TESTS.parent / "docs/guides/security.md"), re.S)[0]
+        commands = re.sub(r"(?m)^[$>] ", "", example)
         for purpose in "sslserver", "sslclient":  # as Python 3.13 verifies
             commands += f"openssl verify -x509_strict -purpose {purpose} -CAfile ca.pem n1.pem\n"
         done = subprocess.run(["sh", "-ec", commands], cwd="manual", capture_output=True, text=True, check=False)
