@@ -40,7 +40,7 @@ def try_python(cache: pathlib.Path, seeds: str) -> None:
     for source in HERE / "failures.py", *HERE.glob("test_*.py"):
         shutil.copy(source, ".")
     run(*pytest, *sorted(pathlib.Path().glob("test_*.py")))
-    blocks = re.findall(r"```python\n(.*?)```", (ROOT / "docs/testing-transactions.md").read_text(), re.DOTALL)
+    blocks = re.findall(r"```python\n(.*?)```", (ROOT / "docs/guides/test-python.md").read_text(), re.DOTALL)
     pathlib.Path("invoices.py").write_text(blocks[0])
     pathlib.Path("test_invoices.py").write_text(blocks[1])
     check_failure(run(*pytest, "test_invoices.py", status=1))

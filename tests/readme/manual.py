@@ -50,7 +50,7 @@ class Manual(unittest.TestCase):
         self.assertEqual([text for text in re.findall(r"`(.*?)`", "".join(cells)) if text not in code], [])
 
     def test_the_invented_violation_is_minimised(self):
-        [words] = re.findall(r"`kahuna (sim .*canary.*)`", prose_of("docs/simulation.md"))
+        [words] = re.findall(r"`kahuna (sim .*canary.*)`", prose_of("docs/guides/simulator.md"))
         with tempfile.TemporaryDirectory() as place:
             subprocess.run([PROGRAM, *words.split()], cwd=place, capture_output=True, check=False)
             self.assertIn("fault crash#0", Path(place, "seed-2.plan").read_text())

@@ -48,7 +48,7 @@ def check_passes(seeds: str, *command: str, tests: int = 1) -> None:
 
 
 def try_tutorial() -> None:
-    blocks = re.findall(r"```js\n(.*?)```", (ROOT / "docs/testing-node.md").read_text(), re.DOTALL)
+    blocks = re.findall(r"```js\n(.*?)```", (ROOT / "docs/guides/test-node.md").read_text(), re.DOTALL)
     for name, text in zip(("seats.mjs", "seats.test.mjs", "pay.test.mjs", "ordinary.test.mjs"), blocks, strict=True):
         pathlib.Path(name).write_text(text)
     print("the tutorial")
