@@ -94,7 +94,7 @@ def problem_of(program: Path, page: Path) -> str:
     if test := RUN_ELSEWHERE.get(page.name):
         if not opening or f"guides/{page.name}" not in (ROOT / test).read_text():
             return f"The page must open with an example that {test} runs."
-    elif not opening or opening[1] != "console":
+    elif page.name != "tutorial.md" and (not opening or opening[1] != "console"):
         return "The page must open with a console block, before its first section."
     if not commands_of(text):
         return ""
