@@ -25,8 +25,8 @@ VERSION_COPIES = {
     "deploy/helm/kahuna/Chart.yaml": "[vV]ersion: ",
     "deploy/helm/kahuna/values.yaml": "image: kahuna:",
     "deploy/kubernetes/kahuna.yaml": 'image: "kahuna:',
-    "docs/install.md": " kahuna:",
-    "docs/kubernetes.md": "/kahuna:",
+    "docs/guides/install.md": " kahuna:",
+    "docs/guides/kubernetes.md": "/kahuna:",
     "kahuna/client/version.h": 'kVersion = "',
     "package.json": '"version": "',
 }

@@ -10,6 +10,8 @@ import datetime
 import json
 import os
 import pathlib
+import re
+import shlex
 import shutil
 import sys
 import threading
@@ -138,11 +140,22 @@ class Controllers:
             kubectl("patch", "job", name, "--subresource=status", "--type=merge", "-p", json.dumps({"status": status}))
 
     def helm(self, *values: str) -> None:
+        self.run_helm(["helm", "upgrade", "--install", "kahuna", str(CHART), "--reuse-values"], values)
+
+    def run_helm(self, command: list[str], values: tuple[str, ...]) -> None:
         print("helm", *values, flush=True)
-        with Process("helm", "upgrade", "--install", "kahuna", CHART, "--reuse-values", *(f"--set={each}" for each in values)) as helm:
+        with Process(*command, *(f"--set={each}" for each in values), cwd=SOURCE) as helm:
             until("helm has ended", lambda: self.run_jobs() or not helm.runs(), timeout_s=600)
             assert helm.wait() == 0, helm.log()
         self.reconcile()
+
+    def install_as_the_guide_does(self, *values: str) -> None:
+        example = re.findall(r"(?s)```sh\n(.*?)```", (SOURCE / "docs/guides/kubernetes.md").read_text())[0]
+        install, check = map(shlex.split, example.splitlines())
+        install.remove("--wait")  # no controller reports the pods' state; `reconcile` waits for them
+        self.run_helm(install, values)
+        assert check[:4] == ["kubectl", "exec", "kahuna-0", "--"], check
+        self.pods[0][1].execute(*check[4:])
 
     def kahuna(self, *words: str) -> str:
         return self.pods[0][1].execute("kahuna", *words, "--timeout=30")
@@ -197,7 +210,7 @@ def main() -> None:
         check_rendering()
         create_secrets(stack.enter_context(seaweed(find_weed() or "weed", PLACE / "s3")))
         cluster = Controllers(stack)
-        cluster.helm("ports.redis=true", "ports.etcd=true", "extraArgs={--partitions=4}")
+        cluster.install_as_the_guide_does("ports.redis=true", "ports.etcd=true", "extraArgs={--partitions=4}")
         with contextlib.closing(Writer(cluster)):
             cluster.helm("tls.secretName=tls", "tls.optional=true")
         until("TLS is required", lambda: cluster.kahuna("tls", "require"), ignoring=(ProcessError,))

@@ -49,7 +49,7 @@ def check(containers, volume, probes=(), founders=3, restores=False):
             node.wait()
 
     serve(start_all(), 0)
-    if restores:  # as docs/install.md says
+    if restores:  # as docs/guides/install.md says
         first = next(iter(containers))
         for host in containers:
             shutil.rmtree(PLACE / host)
