@@ -1,4 +1,4 @@
-# The targets that other projects link, with the same names after find_package and FetchContent (docs/library.md).
+# The targets that other projects link, with the same names after find_package and FetchContent (docs/guides/cpp-library.md).
 include(GNUInstallDirs)
 
 # kahuna_public(name libraries…) makes kahuna::name, and adds it to kahuna_public_targets.

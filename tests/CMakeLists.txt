@@ -62,14 +62,15 @@ kahuna_command_test(keyspace_model COMMAND txn/keyspace_model.py LABELS txn SECO
 # The README's commands. They are quick, so `./dev check` tries a real cluster after every change of the server.
 kahuna_command_test(readme COMMAND readme/run ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR} LABELS readme release-only WAITS
                     TARGETS kahuna COVERS README.md)
-file(GLOB pages CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/docs/*.md)
-kahuna_script_test(manual readme/manual.py ${server} PACKAGES curl jq
-                   COVERS README.md ${pages} clients deploy package.json kahuna/cli)
+kahuna_script_test(manual readme/manual.py ${server} PACKAGES curl jq openssl
+                   COVERS README.md docs clients deploy package.json kahuna/cli kahuna/gateway/operators kahuna/gateway/etcd/metrics.cc)
+kahuna_script_test(guides readme/guides.py ${server} COVERS docs/tutorial.md docs/guides kahuna/cli
+                   PACKAGES curl jq openssl iproute2 redis-server redis-tools etcd-client)
 kahuna_script_test(install_package install/package.py ${PROJECT_BINARY_DIR} PACKAGES ${packaging} mandoc
                    COVERS deploy cmake/manuals.py cmake/install.cmake tests/readme)
 kahuna_script_test(install_archive install/archive.py ${PROJECT_BINARY_DIR} PACKAGES ${packaging} ${pip}
                    COVERS clients/python/pyproject.toml deploy/archive tests/readme)
-kahuna_script_test(install_library install/library.py ${PROJECT_BINARY_DIR} COVERS examples cmake)
+kahuna_script_test(install_library install/library.py ${PROJECT_BINARY_DIR} COVERS examples cmake docs/guides/cpp-library.md)
 kahuna_script_test(install_containers install/containers.py ${PROJECT_BINARY_DIR} PACKAGES python3-yaml curl COVERS deploy)
 
 # The recorded answers of Kahuna for .NET. The scripts use the keys of another recording, so they get a cluster of their own.
@@ -82,7 +83,7 @@ kahuna_script_test(rest_orphans gateway/orphans.py ${server} ${rest})
 kahuna_script_test(rest_frames gateway/frames.py ${server} ${rest} net/codec/http)
 kahuna_script_test(grpc gateway/grpc_calls.py ${server} ${scratch}/gateway-npm PACKAGES npm COVERS kahuna/gateway/grpc kahuna/gateway/compat)
 kahuna_script_test(grpc_reflection gateway/reflection.py ${server} ${scratch}/gateway-pip PACKAGES ${pip} COVERS kahuna/gateway/grpc)
-kahuna_command_test(api COMMAND gateway/api.py ${server} LABELS gateway WAITS SLOW PACKAGES curl jq COVERS kahuna/gateway/v1 docs/api.md
+kahuna_command_test(api COMMAND gateway/api.py ${server} LABELS gateway WAITS SLOW PACKAGES curl jq COVERS kahuna/gateway/v1 docs/reference/api.md
                     SECONDS 20)
 kahuna_script_test(protocols gateway/protocols.py ${server} PACKAGES openssl curl COVERS kahuna/gateway/server)
 kahuna_script_test(watches gateway/watches.py ${server} COVERS kahuna/gateway/routes)
@@ -133,7 +134,7 @@ kahuna_script_test(backup_buckets backup/buckets.py ${server} PACKAGES openssl C
 kahuna_script_test(backup_credentials backup/credentials.py ${server} PACKAGES iproute2 COVERS kahuna/backup/s3)
 foreach(story rights certificates browsers entry transitions)
   kahuna_script_test(security_${story} security/${story}.py ${server} PACKAGES openssl curl
-                     COVERS kahuna/access kahuna/node/auth docs/security.md)
+                     COVERS kahuna/access kahuna/node/auth docs/guides/security.md)
 endforeach()
 
 # The first release serves none of these loads.
@@ -156,7 +157,7 @@ set(driver_tests_of_typescript application/node/run.py)
 foreach(language python typescript)
   kahuna_command_test(application_${language} COMMAND ${driver_tests_of_${language}} ${server} ${scratch}/application-packages
                       LABELS application WAITS SLOW TIMEOUT 1800 SECONDS 120 PACKAGES ${packages_of_${language}}
-                      COVERS clients/${language} examples/bugs sim/application tests/application docs/testing-transactions.md docs/testing-node.md)
+                      COVERS clients/${language} examples/bugs sim/application tests/application docs/guides/test-python.md docs/guides/test-node.md)
 endforeach()
 add_executable(behaviours_driver clients/drivers/driver.cc)
 target_link_libraries(behaviours_driver PRIVATE kahuna::client)

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Reason tells errors of one kind apart. docs/api.md lists all reasons, and later servers may add some.
+// Reason tells errors of one kind apart. docs/reference/api.md lists all reasons, and later servers may add some.
 type Reason string
 
 // The reasons on which programs usually act.

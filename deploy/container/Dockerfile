@@ -1,5 +1,5 @@
 # ./dev package && docker build -t kahuna:0.4.0 -f deploy/container/Dockerfile build/package
-# The image takes the archive of its own architecture (docs/install.md).
+# The image takes the archive of its own architecture (docs/guides/install.md).
 FROM debian:13-slim
 
 # The user has a fixed number, so that a volume keeps its owner from image to image.

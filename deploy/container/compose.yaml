@@ -1,4 +1,4 @@
-# Three nodes on one machine, from the image that Dockerfile makes (docs/install.md).
+# Three nodes on one machine, from the image that Dockerfile makes (docs/guides/install.md).
 name: kahuna
 
 x-node: &node

@@ -1,4 +1,4 @@
-# Three nodes in the current namespace. Name your copy of the image first (docs/kubernetes.md).
+# Three nodes in the current namespace. Name your copy of the image first (docs/guides/kubernetes.md).
 # deploy/helm/generate writes this file from the chart.
 apiVersion: policy/v1
 kind: PodDisruptionBudget

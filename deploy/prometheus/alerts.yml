@@ -68,7 +68,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} found replicas with different data"
-          description: "kahuna scrub names the nodes. See docs/repair.md."
+          description: "kahuna scrub names the nodes. See docs/guides/repair.md."
       - alert: KahunaVersionsDiffer
         # Nodes of 0.3.0 have no kahuna_build_info.
         expr: count by (job) (count by (job, version) (kahuna_build_info or on (job, instance) kahuna_serving)) > 1

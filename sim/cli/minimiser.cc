@@ -138,6 +138,10 @@ class Minimiser {
   RunOptions options_of(const Candidate& candidate) const {
     RunOptions run = options_.run;
     run.pins.assign(candidate.pins.begin(), candidate.pins.end());
+    std::erase_if(run.pins, [&](const auto& pin) {  // a plan may have set them
+      return (candidate.faults && pin.first == "fault.only") ||
+             (candidate.operations && pin.first == "operations.only");
+    });
     if (candidate.faults) run.pins.emplace_back("fault.only", candidate.faults->text());
     if (candidate.operations)
       run.pins.emplace_back("operations.only", candidate.operations->text());

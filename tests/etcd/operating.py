@@ -22,7 +22,8 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from etcd.caller import ALL, Caller, Refused, b64, events, put
 from etcd.servers import Case, Guarded, leader, meanwhile, only_kahuna, together
 from harness import TIMEOUT_S, run, until
-from harness.etcd import EtcdCluster
+from harness.etcd import EtcdCluster, debian_etcd
+from harness.packages import Missing
 from security.secured import context, issue
 
 parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
@@ -33,14 +34,10 @@ DENIED = "etcdserver: permission denied"
 
 @functools.cache
 def etcd_program() -> str:
-    """Debian's package is only unpacked: to install it would start a service on etcd's port."""
-    if found := shutil.which("etcd"):
-        return found
-    place = pathlib.Path(tempfile.mkdtemp(dir=".")).resolve()
-    if subprocess.run("apt-get download -q etcd-server && dpkg -x etcd-server*.deb .", shell=True, cwd=place, check=False,
-                      stdout=subprocess.DEVNULL).returncode != 0:
-        raise unittest.SkipTest("needs etcd (Debian: etcd-server)")
-    return str(place / "usr/bin/etcd")
+    try:
+        return str(debian_etcd(pathlib.Path(tempfile.mkdtemp(dir=".")).resolve()))
+    except Missing as why:
+        raise unittest.SkipTest(str(why)) from why
 
 
 @contextlib.contextmanager

@@ -36,6 +36,15 @@ def current_etcd() -> Path:
     return folder / "etcd"
 
 
+def debian_etcd(place: Path) -> Path:
+    """Only unpacks the package into `place`: to install it would start a service on etcd's port. Raises Missing."""
+    if found := shutil.which("etcd"):
+        return Path(found)
+    if run("sh", "-c", "apt-get download -q etcd-server && dpkg -x etcd-server*.deb .", cwd=place, check=False).returncode != 0:
+        raise Missing("needs etcd (Debian: etcd-server)")
+    return place / "usr/bin/etcd"
+
+
 def version_of(program: Path | str) -> str:
     return str(run(program, "--version").stdout.partition("\n")[0].rpartition(" ")[2])
 

@@ -19,7 +19,7 @@ def texts() -> Iterator[tuple[Path, str]]:
     for path in (path for top in ("kahuna", "net", "runtime", "sim") for kind in ("*.h", "*.cc") for path in Path(top).rglob(kind)):
         found = (match[0] for match in re.finditer(COMMENT_OR_LITERAL, path.read_text()))
         yield from ((path, text) for text in found if " " in text and text != STORED and not text.startswith("//"))
-    for path in {Path("README.md"), *Path("docs").glob("*.md"), *Path("clients").glob("*/README.md")} - {Path("docs/glossary.md")}:
+    for path in {Path("README.md"), *Path("docs").rglob("*.md"), *Path("clients").glob("*/README.md")}:
         yield path, re.sub(r"(?s)```.*?```|`.*?`", "", path.read_text())
     for path in map(Path, subprocess.run(["tests/lint/new_files", "*.cc", "*.py", "*.go"], text=True, stdout=subprocess.PIPE).stdout.splitlines()):
         for name in re.findall(r"(?:TEST\w*\(|def test_|func Test)([\w,\s]+)", path.read_text()):

@@ -3,7 +3,7 @@
 
   greedy.py KAHUNA [SEED [BEHAVIOUR…]]
 
-The node's memory stays within the budget and the overhead that docs/limits.md states, a client with small requests is
+The node's memory stays within the budget and the overhead that docs/reference/limits.md states, a client with small requests is
 served meanwhile, and the count returns to zero. The seed draws the behaviours and their sizes.
 """
 import contextlib

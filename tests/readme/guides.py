@@ -13,12 +13,14 @@ from multiprocessing.pool import ThreadPool
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
+from harness.etcd import debian_etcd
 from harness.local import Local
-from harness.ports import reserve_range
+from harness.ports import reserve_port, reserve_range
 
 ROOT = Path(__file__).resolve().parents[2]
 USUAL_PORTS = {"native": 2073, "redis": 2074, "http": 8081, "etcd": 2379}  # of the first node
 OWN_PORTS = range(7000, 7100)
+KEYSPACE_PORTS = 5  # the first of those
 TIMEOUT_S = 180
 # These examples need more than a shell. The named test reads them from the page.
 RUN_ELSEWHERE = {
@@ -47,8 +49,20 @@ def commands_of(page: str) -> list[Command]:
     return commands
 
 
+def reserve_own_ports() -> range:
+    """A keyspace's port P also takes P + 1000 and P + 2000, for the other two nodes."""
+    for _ in range(100):
+        ports = reserve_range(len(OWN_PORTS))
+        with contextlib.suppress(OSError):
+            for port in ports[:KEYSPACE_PORTS]:
+                reserve_port(port + 1000)
+                reserve_port(port + 2000)
+            return ports
+    raise OSError("no ports are free: run fewer tests at once")
+
+
 def with_reserved_ports(page: str, cluster: Local) -> str:
-    ports = dict(zip(OWN_PORTS, reserve_range(len(OWN_PORTS))))
+    ports = dict(zip(OWN_PORTS, reserve_own_ports()))
     for protocol, first in USUAL_PORTS.items():
         ports |= {first + 10 * node: port for node, port in enumerate(cluster.ports(protocol))}
     return re.sub(r"(?:(?<=:)|(?<=-p )|(?<=port ))\d{4}\b", lambda it: str(ports.get(int(it[0]), it[0])), page)
@@ -109,6 +123,8 @@ def problem_of(program: Path, page: Path) -> str:
             "KAHUNA_ENDPOINTS": cluster.endpoints(),
             "ETCDCTL_ENDPOINTS": cluster.endpoints("etcd"),
         }
+        if any(command.text.startswith("etcd ") for command in commands):
+            environment["PATH"] += f":{debian_etcd(Path(place)).parent}"
         run_in_one_shell(commands, Path(place), environment)
         return first_difference(commands, Path(place))
 

@@ -10,6 +10,18 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAM = Path(sys.argv.pop(1)).resolve()
+GUIDES = [ROOT / "docs/tutorial.md", *ROOT.glob("docs/guides/*.md")]
+SEARCH_TERMS = "bootstrap, compare-and-swap, disaster, disk space, leader election, mtls, mvcc, point in time, rbac, rolling upgrade, ttl, wal".split(", ")
+# The messages, packages and clients of releases name these.
+RELEASED_PAGES = [f"docs/{name}" for name in """
+    api.md backup.md command-line.md driver-protocol.md etcd.md history-format.md install.md limits.md locks.md#ephemeral-keys-and-locks
+    operations.md#full-disks operations.md#lost-quorum redis.md repair.md#copies-of-a-directory security.md testing-node.md
+    testing-transactions.md#typescript transactions.md#large-transactions transactions.md#many-clients-on-one-key upgrades.md watches.md
+""".split()]
+
+
+def git(*words):
+    return subprocess.check_output(["git", *words], cwd=ROOT, text=True)
 
 
 def output_of(*words):
@@ -26,9 +38,9 @@ def anchors_of(page):
 
 class Manual(unittest.TestCase):
     def test_links_have_targets(self):
-        for page in [ROOT / "README.md", *ROOT.glob("docs/*.md")]:
+        for page in map(ROOT.joinpath, git("ls-files", "*.md").split()):
             for path, anchor in re.findall(r"\]\(([\w./-]*)(?:#([\w-]+))?\)", prose_of(page)):
-                with self.subTest(page=page.name, path=path):
+                with self.subTest(page=page, path=path):
                     target = page.parent / path if path else page
                     self.assertTrue(target.exists())
                     if anchor:
@@ -37,15 +49,31 @@ class Manual(unittest.TestCase):
     def test_every_verb_has_a_group(self):
         self.assertNotIn("Subcommands:", output_of("--help"), "add the verb to kahuna/cli/arguments/verb_groups.h")
 
-    def test_table_has_the_options_of_the_server(self):
-        section = prose_of("docs/command-line.md").split("### Options of the server")[1]
-        listed = re.findall(r"`(--[\w-]+)`(?=,| \|)", "".join(re.findall(r"(?m)^\|.*", section)))
-        self.assertCountEqual([*listed, "--help-all"], re.findall(r"(?m)^  (--[\w-]+)", output_of("server", "--help")))
+    def test_pages_that_sources_name_exist(self):
+        found = git("grep", "-hoE", r"docs/[a-z0-9/-]+\.md(#[a-z-]+)?", "--", ":!tests/runner", ":!*.patch").split()
+        for page, _, anchor in (name.partition("#") for name in {*found, *RELEASED_PAGES}):
+            with self.subTest(page):
+                self.assertIn(anchor, {"", *anchors_of(page)})
+
+    def test_the_index_lists_every_page(self):
+        listed = re.findall(r"\]\((\w+/.*?)\)", prose_of("docs/README.md"))
+        self.assertCountEqual(listed, [str(page.relative_to(ROOT / "docs")) for page in ROOT.glob("docs/*/*.md")])
+
+    def test_generated_pages_are_up_to_date(self):
+        subprocess.run([sys.executable, ROOT / "docs/reference/generate.py", PROGRAM, "--check"], check=True)
+
+    def test_guides_have_the_words_that_people_search_for(self):
+        text = " ".join(" ".join(page.read_text().split()) for page in GUIDES).lower()
+        self.assertEqual([term for term in SEARCH_TERMS if not re.search(rf"\b{term}\b", text)], [])
+
+    def test_the_manual_stays_short(self):
+        self.assertLessEqual(sum(len(page.read_text().split()) for page in GUIDES), 25_000)
+        self.assertLess(sum(len(page.read_text().split()) for page in ROOT.glob("docs/**/*.md")), 63_900)
 
     def test_troubleshooting_quotes_real_messages(self):
         code = "".join(path.read_text() for top in ("kahuna", "net") for kind in ("*.cc", "*.h") for path in (ROOT / top).rglob(kind))
         code = re.sub(r'"\s*\n\s*"|(?<=\s)// .*', "", code)  # joins adjacent literals, and drops comments
-        cells = re.findall(r"(?m)^\| (`.*?`) \|", prose_of("docs/troubleshooting.md"))
+        cells = re.findall(r"(?m)^\| (`.*?`) \|", prose_of("docs/guides/troubleshooting.md"))
         self.assertTrue(cells)
         self.assertEqual([text for text in re.findall(r"`(.*?)`", "".join(cells)) if text not in code], [])
 

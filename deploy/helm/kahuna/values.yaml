@@ -1,4 +1,4 @@
-# docs/kubernetes.md explains the tasks. The release's name is that of the Service and of the pods.
+# docs/guides/kubernetes.md explains the tasks. The release's name is that of the Service and of the pods.
 
 image: kahuna:0.4.0
 imagePullSecrets: []

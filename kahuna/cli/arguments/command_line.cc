@@ -149,7 +149,7 @@ std::expected<size_t, int> read_command_line(std::span<Syntax> verbs, const Word
   }
   CLI::App app("A distributed key/value store. Start with: kahuna local", "kahuna");
   app.require_subcommand(1);
-  app.set_help_all_flag("--help-all", "Help of every verb");
+  app.set_help_all_flag("--help-all", "Help of every command");
   app.set_version_flag("--version", std::string(version_line()), "print the version");
   const Result<Words> sorted = add_verbs(app, verbs, words);
   if (!sorted) return std::unexpected(refuse_command_line(sorted.error(), json));

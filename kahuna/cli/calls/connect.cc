@@ -22,7 +22,7 @@ void declare_credentials(Syntax& syntax, ClientSecurity::Settings& given) {
   };
   add("--tls-ca", given.files.authorities, "certificate of the CA to trust; turns TLS on");
   add("--tls-cert", given.files.certificate, "certificate whose CN names the user");
-  add("--tls-key", given.files.key, "its private key");
+  add("--tls-key", given.files.key, "private key of --tls-cert");
   add("--user", given.user, "name of the user", Takes::kText);
   add("--password-file", given.password_file,
       "file with the password (none: KAHUNA_PASSWORD, or the terminal)", Takes::kPathOrStream);

@@ -1,4 +1,4 @@
-// The part of `kahuna export` and `kahuna import` for --keyspace. docs/reference/backups.md describes the files.
+// The part of `kahuna export` and `kahuna import` for --keyspace. schemas/formats.md describes the files.
 #pragma once
 
 #include <span>

@@ -1,4 +1,4 @@
-// A Redis stream as a JSON object. docs/reference/backups.md has an example.
+// A Redis stream as a JSON object. schemas/formats.md has an example.
 #pragma once
 
 #include "kahuna/collections/whole_stream.h"

@@ -30,7 +30,7 @@ void SourceArguments::declare(Syntax& syntax) {
   file("--source-tls-ca", tls.authorities,
        "the authorities of its certificate (none: the system's)");
   file("--source-tls-cert", tls.certificate, "a certificate for a Redis that requires one");
-  file("--source-tls-key", tls.key, "its private key");
+  file("--source-tls-key", tls.key, "private key of --source-tls-cert");
 }
 
 Result<follow::SourceOptions> SourceArguments::read(std::string_view url) const {

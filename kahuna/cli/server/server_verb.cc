@@ -41,13 +41,16 @@ void ServerVerb::declare(Syntax& syntax) {
   declare_security(syntax);
   number(syntax, "--memory-mib", options_.memory_bytes,
          {kMemoryMibMin, kMemoryMibMax, "half of the machine's memory"},
-         "MiB of memory for this node; 0: half of the machine's or the container's");
+         "MiB of memory for this node; 0: half of the machine's or the container's, and more than "
+         "half "
+         "below 512");
   number(syntax, "--request-memory-mib", options_.request_memory_bytes,
          {32, 1'048'576, "its share of --memory-mib"},
          "MiB for the requests, replies and open transactions of all clients; 0: their share of "
          "--memory-mib");
   number(syntax, "--loops", options_.loops, {1, kLoopsMax, "one for every two cores"},
-         "event loops, 1..64; 0: one for every two cores; may change at a restart");
+         "event loops, 1..64; 0: one for every two cores, and at most one for each GiB of "
+         "--memory-mib; may change at a restart");
   syntax.choice("--io", options_.io, {"uring", "epoll"}, "the I/O backend");
   syntax.choice("--log-level", options_.log_level, {"error", "warn", "info"},
                 "for the log on stderr");
@@ -86,7 +89,7 @@ void ServerVerb::declare_listeners(Syntax& syntax) {
   number(syntax, "--etcd-progress-ms", options_.etcd.progress_interval, {10, 86'400'000},
          "milliseconds between progress notifications to an idle watch");
   number(syntax, "--etcd-port-offset", options_.etcd.port_offset, {0, 65'534},
-         "is added to the ports of keyspaces, for several nodes on one host");
+         "number that is added to the ports of keyspaces, for several nodes on one host");
   syntax.option("--etcd-large-txns", options_.etcd.takes_large_txns,
                 "an etcd transaction may have 100,000 operations and 80 MiB");
 }
@@ -132,11 +135,11 @@ void ServerVerb::declare_timing(Syntax& syntax) {
          "milliseconds for which a stopping node reports itself unready and still serves, if a "
          "load balancer polls its readiness");
   number(syntax, "--slow-request-ms", options_.slow_request, {0, 300'000},
-         "log requests that take longer; 0: none");
+         "milliseconds above which a request is logged; 0: never");
   number(syntax, "--election-timeout-ms-min", options_.election_timeout_min, {1, 600'000},
-         "shortest election timeout");
+         "shortest election timeout, in milliseconds");
   number(syntax, "--election-timeout-ms-max", options_.election_timeout_max, {1, 600'000},
-         "longest election timeout");
+         "longest election timeout, in milliseconds");
   number(syntax, "--heartbeat-ms", options_.heartbeat_interval, {1, 300'000},
          "milliseconds between a leader's heartbeats");
   syntax.choice(
@@ -151,26 +154,28 @@ void ServerVerb::declare_timing(Syntax& syntax) {
 }
 
 void ServerVerb::declare_storage(Syntax& syntax) {
-  syntax.choice("--engine", options_.engine, {"rocks", "memory"},
-                "the storage engine; memory keeps only images on disk");
+  syntax.choice(
+      "--engine", options_.engine, {"rocks", "memory"},
+      "the storage engine; memory keeps all keys in memory, and its log and snapshots on disk");
   number(syntax, "--flush-mib", options_.flush_bytes, {1, 65'536},
-         "MiB applied before the engine is flushed to disk");
+         "MiB of writes after which the store is flushed; less with little memory or disk space");
   number(syntax, "--disk-reserve-mib", options_.disk_reserve_bytes, {0, 65'536},
          "MiB of the disk kept free for deletions, at most; 0: none");
   number(syntax, "--log-keep-mib", options_.log_keep_bytes, {0, 65'536},
          "MiB of each partition's log kept for lagging replicas; a replica further behind gets a "
          "snapshot");
   number(syntax, "--snapshot-mib-per-second", options_.snapshot_bytes_per_second, {1, 65'536},
-         "rate at which each event loop sends snapshots; up to 16 times as high when the log that "
+         "MiB a second at which each event loop sends snapshots; up to 16 times as high when the "
+         "log that "
          "is kept for their receivers gets full");
   number(syntax, "--scrub-mib-per-second", options_.scrub_bytes_per_second, {1, 65'536},
-         "rate at which a scrub reads the disk to find damage");
+         "MiB a second at which a scrub reads the disk to find damage");
   number(syntax, "--scrub-interval-s", options_.scrub_interval, {0, 31'536'000},
          "seconds from the end of one scrub to the next; 0: only 'kahuna scrub' starts one");
   number(syntax, "--retention-s", options_.retention, {10, 31'536'000},
          "seconds for which keys can be read as they were (--as-of); the same on all nodes");
   number(syntax, "--revisions", options_.revisions, {1, 1'000'000},
-         "revisions of each key that are kept beyond that, for 'kahuna history'");
+         "revisions of each key that are kept beyond --retention-s, for 'kahuna history'");
   syntax.option("--backup-dir", options_.backup_dir,
                 "directory for the backups that clients ask for over REST or gRPC", Takes::kPath);
   syntax.option("--backup-key-file", options_.backup_key_file,
@@ -185,7 +190,7 @@ void ServerVerb::declare_security(Syntax& syntax) {
   file("--tls-cert", given.native.certificate,
        "this node's certificate (PEM), with OU=kahuna-node and its name as CN; turns TLS on for "
        "all ports");
-  file("--tls-key", given.native.key, "its private key");
+  file("--tls-key", given.native.key, "private key of --tls-cert");
   file("--tls-ca", given.native.authorities,
        "certificates of the CAs that sign those of nodes and users");
   syntax.option("--tls-optional", given.is_tls_optional,
@@ -193,11 +198,11 @@ void ServerVerb::declare_security(Syntax& syntax) {
   syntax.option("--tls-shared-cert", given.is_cert_shared,
                 "the CN of a node's certificate need not be its name, so nodes can share one");
   file("--http-tls-cert", given.http.certificate, "another certificate for the port of --http");
-  file("--http-tls-key", given.http.key, "its private key");
+  file("--http-tls-key", given.http.key, "private key of --http-tls-cert");
   file("--redis-tls-cert", given.redis.certificate, "another certificate for the port of --redis");
-  file("--redis-tls-key", given.redis.key, "its private key");
+  file("--redis-tls-key", given.redis.key, "private key of --redis-tls-cert");
   file("--etcd-tls-cert", given.etcd.certificate, "another certificate for the ports of --etcd");
-  file("--etcd-tls-key", given.etcd.key, "its private key");
+  file("--etcd-tls-key", given.etcd.key, "private key of --etcd-tls-cert");
   syntax.option("--without-tls", given.without_tls,
                 "any of http,redis,etcd: ports that stay without TLS", Takes::kTextOrNone);
   syntax.option("--client-cert-auth", given.client_cert_auth,

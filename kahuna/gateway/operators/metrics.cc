@@ -191,10 +191,12 @@ void add_memory(Exposition& out, const node::NodeStatus& status, const MemoryBud
   out.sample(of_store(&Usage::index_bytes), {{"part", "indexes"}});
   out.sample(of_store(&Usage::buffer_bytes), {{"part", "write-buffers"}});
   out.sample(budget.used(), {{"part", "requests"}});
-  out.family("kahuna_cache_hits_total", Kind::kCounter, "Cache hits.");
+  out.family("kahuna_cache_hits_total", Kind::kCounter,
+             "Hits in the caches of keys and of blocks.");
   out.sample(of_loops(&Counters::key_hits), {{"cache", "keys"}});
   out.sample(of_store(&Usage::cache_hits), {{"cache", "blocks"}});
-  out.family("kahuna_cache_misses_total", Kind::kCounter, "Cache misses.");
+  out.family("kahuna_cache_misses_total", Kind::kCounter,
+             "Misses in the caches of keys and of blocks.");
   out.sample(of_loops(&Counters::key_misses), {{"cache", "keys"}});
   out.sample(of_store(&Usage::cache_misses), {{"cache", "blocks"}});
   out.family(

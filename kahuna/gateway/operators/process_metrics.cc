@@ -26,7 +26,8 @@ void add_backups(Exposition& out, const node::NodeStatus& status) {
             node::backup_age_seconds(schedule, last, status.wall_ms));
   out.gauge("kahuna_backup_interval_seconds", "Interval of scheduled backups.",
             schedule.every_seconds);
-  out.gauge("kahuna_backup_failing", "1: the last attempt has failed.", last.error.empty() ? 0 : 1);
+  out.gauge("kahuna_backup_failing", "1: the last scheduled backup has failed.",
+            last.error.empty() ? 0 : 1);
   out.gauge("kahuna_backup_prune_failing", "1: expired backups could not be deleted.",
             last.warning.empty() ? 0 : 1);
   out.gauge("kahuna_backup_bytes", "Size of the last good scheduled backup.", last.bytes);

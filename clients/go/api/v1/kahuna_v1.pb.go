@@ -1,4 +1,4 @@
-// The API of Kahuna, by gRPC and as JSON over HTTP. docs/api.md is its manual.
+// The API of Kahuna, by gRPC and as JSON over HTTP. docs/reference/api.md is its manual.
 //
 // The server's codecs and its OpenAPI document come from this file. A field that is left out means
 // the safe thing: durable, newest, serializable, without a wait.

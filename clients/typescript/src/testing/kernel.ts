@@ -1,4 +1,4 @@
-// One run on the simulator's clocks and sockets (docs/driver-protocol.md).
+// One run on the simulator's clocks and sockets (docs/reference/driver-protocol.md).
 //
 // An event begins a turn of one machine. The turn ends when no promise can go on and all real work,
 // such as the reading of a file, is done. A crashed machine gets no more events.

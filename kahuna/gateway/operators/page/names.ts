@@ -112,7 +112,7 @@ export function utf8(text: string): Uint8Array {
   return new TextEncoder().encode(text);
 }
 
-// A row of a report (docs/usage.md).
+// A row of a report (docs/guides/quotas.md).
 export interface Named {
   name?: string;
   name_base64?: string;

@@ -1,4 +1,4 @@
-"""One run on the simulator's clocks and sockets (docs/driver-protocol.md).
+"""One run on the simulator's clocks and sockets (docs/reference/driver-protocol.md).
 
 1. One simulated thread runs at a time. A thread that waits reads the simulator's events itself,
    until one of them makes a thread ready.
