@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Tests the runner and the delay between nodes, and checks no speed: runner_test.py KAHUNA"""
+
 import contextlib
 import io
 import itertools
@@ -78,9 +79,12 @@ class Statistics(unittest.TestCase):
         self.assertEqual(mean_cpu_us(samples), 2000)
 
     def test_only_a_spoiled_sample_gets_a_warning(self) -> None:
-        for sample, warning in ((Sample(report(), 1), "^$"), (Sample(report(4.9), 1), "not figures"),
-                                (Sample(report(failed=7), 1), "7 requests failed"),
-                                (Sample(report(), 1, foreign_cores=1), "other programs")):
+        for sample, warning in (
+            (Sample(report(), 1), "^$"),
+            (Sample(report(4.9), 1), "not figures"),
+            (Sample(report(failed=7), 1), "7 requests failed"),
+            (Sample(report(), 1, foreign_cores=1), "other programs"),
+        ):
             results = Results()
             results.table("put", {"a": [sample]})
             self.assertRegex("".join(results.warnings), warning)
@@ -122,7 +126,10 @@ class Runner(unittest.TestCase):
             return report()
 
         meter = Meter(systems, HERE, Results())
-        samples = meter.take(Load(first, lambda *_: report()), 1, 0), meter.take(Load(second, while_the_first_works), 1, 0)
+        samples = (
+            meter.take(Load(first, lambda *_: report()), 1, 0),
+            meter.take(Load(second, while_the_first_works), 1, 0),
+        )
         for system in systems:
             meter.close(system)
         self.assertGreaterEqual(mean_cpu_us(samples[:1]), 200)
@@ -161,7 +168,18 @@ class Runner(unittest.TestCase):
     def test_a_comparison_warms_real_clusters_and_writes_each_round(self) -> None:
         out = Path(self.enterContext(tempfile.TemporaryDirectory())) / "out.json"
         options = "--rounds 2 --seconds 0.2 --keys 100 --value-size 16 --warm-limit 200 --flag=--flush-mib=1 --flag=--partitions=2"
-        done = run(HERE / "releases/run", PROGRAM, PROGRAM, "--only", "put, 64", "--counts", "--out", out, *options.split(), timeout_s=None)
+        done = run(
+            HERE / "releases/run",
+            PROGRAM,
+            PROGRAM,
+            "--only",
+            "put, 64",
+            "--counts",
+            "--out",
+            out,
+            *options.split(),
+            timeout_s=None,
+        )
         self.assertIn("not figures", done.stdout)
         self.assertIn("packets", done.stdout)
         figures = json.loads(out.read_text())["figures"]
@@ -190,7 +208,9 @@ class Production(unittest.TestCase):
 
     def test_each_benchmark_takes_the_switch_or_gives_its_reason(self) -> None:
         self.assertLessEqual(set(production.REFUSED), set(BENCHMARKS))
-        positionals = {name: [PROGRAM] * 2 for name in ("cores", "neighbours", "releases", "simulator")} | {"partitions": [PROGRAM, "split"]}
+        positionals = {name: [PROGRAM] * 2 for name in ("cores", "neighbours", "releases", "simulator")} | {
+            "partitions": [PROGRAM, "split"]
+        }
         for name in BENCHMARKS:
             arguments = [name, *positionals.get(name, [PROGRAM])]
             if name in production.REFUSED:
@@ -245,7 +265,15 @@ class JobQueue(unittest.TestCase):
 
     def test_only_wrong_usage_means_that_a_binary_has_no_policy_for_leaders(self) -> None:
         def exiting_with(status: int) -> mock.Mock:
-            return mock.Mock(command=lambda *verb: ["sh", "-c", f'[ "$*" = "partitions leaders together" ] && exit {status}', "sh", *verb])
+            return mock.Mock(
+                command=lambda *verb: [
+                    "sh",
+                    "-c",
+                    f'[ "$*" = "partitions leaders together" ] && exit {status}',
+                    "sh",
+                    *verb,
+                ]
+            )
 
         self.bench.options.leaders = "together"
         self.assertEqual(jobs.choose_policy(self.bench, exiting_with(0)), "together")

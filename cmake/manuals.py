@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """manuals.py PROGRAM FOLDER: makes FOLDER/man1/*.1.gz and the bash completion FOLDER/kahuna from PROGRAM's help."""
+
 import gzip
 import os
 import re
@@ -57,8 +58,17 @@ def main(program: Path, folder: Path) -> None:
     date = time.strftime("%Y-%m-%d", time.gmtime(int(os.environ.get("SOURCE_DATE_EPOCH", program.stat().st_mtime))))
 
     def write(name: str, summary: str, help_text: str, others: list[str]) -> None:
-        lines = [f'.TH {name.upper()} 1 {date} "{version}"', ".nh", ".ad l", ".SH NAME", rf"{name} \- {escaped(summary)}",
-                 *sections(help_text), ".SH SEE ALSO", ",\n".join(f".BR {other} (1)" for other in others), ""]
+        lines = [
+            f'.TH {name.upper()} 1 {date} "{version}"',
+            ".nh",
+            ".ad l",
+            ".SH NAME",
+            rf"{name} \- {escaped(summary)}",
+            *sections(help_text),
+            ".SH SEE ALSO",
+            ",\n".join(f".BR {other} (1)" for other in others),
+            "",
+        ]
         (pages / f"{name}.1.gz").write_bytes(gzip.compress("\n".join(lines).encode(), mtime=0))
 
     overview = ask(program, "--help")

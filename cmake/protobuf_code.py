@@ -2,6 +2,7 @@
 
 KIND is a key of GENERATORS. The script needs only the standard library.
 """
+
 import io
 import re
 import sys
@@ -87,8 +88,10 @@ def shapes_in(file: Descriptor, scope: str) -> Iterator[str]:
                 yield f'  {{{place}, "{member.text(NAME)}", FieldShape::Type::kEnum}},'
                 continue
             inner = member.text(FIELD_TYPE_NAME).replace(f".{file.text(FILE_PACKAGE)}.", scope)
-            yield (f'  {{{member.number(FIELD_NUMBER)}, "{member.text(NAME)}", FieldShape::Type::{SHAPE_TYPES[member.number(FIELD_TYPE)]}, '
-                   f'"{inner}", {member.number(FIELD_LABEL) == LABEL_REPEATED:d}, {len(member.fields[FIELD_ONEOF])}}},')
+            yield (
+                f'  {{{member.number(FIELD_NUMBER)}, "{member.text(NAME)}", FieldShape::Type::{SHAPE_TYPES[member.number(FIELD_TYPE)]}, '
+                f'"{inner}", {member.number(FIELD_LABEL) == LABEL_REPEATED:d}, {len(member.fields[FIELD_ONEOF])}}},'
+            )
         yield "}},"
 
 
@@ -100,15 +103,19 @@ def etcd_shapes(files: Descriptor) -> Iterator[str]:
 
 def v1_schema(files: Descriptor) -> Iterator[str]:
     file = files.all(FILES)[0]
-    comments = {tuple(varints(io.BytesIO(b"".join(each.fields[LOCATION_PATH])))): literal(each.text(LOCATION_COMMENT))
-                for each in file.all(FILE_SOURCE_INFO)[0].all(LOCATIONS)}
+    comments = {
+        tuple(varints(io.BytesIO(b"".join(each.fields[LOCATION_PATH])))): literal(each.text(LOCATION_COMMENT))
+        for each in file.all(FILE_SOURCE_INFO)[0].all(LOCATIONS)
+    }
     yield '#include "kahuna/gateway/v1/message.h"\nnamespace kahuna::gateway::v1 {\nSchema::Schema() : shapes{'
     yield from shapes_in(file, "kahuna.v1.")
     yield "}, methods{"
     for i, service in enumerate(file.all(FILE_SERVICES)):
         for j, method in enumerate(service.all(MEMBERS)):
-            yield (f'{{"/kahuna.v1.{service.text(NAME)}/{method.text(NAME)}", {{"{method.text(METHOD_REQUEST)[1:]}", '
-                   f'"{method.text(METHOD_RESPONSE)[1:]}", {method.number(METHOD_STREAMS)}, {comments[FILE_SERVICES, i, MEMBERS, j]}}}}},')
+            yield (
+                f'{{"/kahuna.v1.{service.text(NAME)}/{method.text(NAME)}", {{"{method.text(METHOD_REQUEST)[1:]}", '
+                f'"{method.text(METHOD_RESPONSE)[1:]}", {method.number(METHOD_STREAMS)}, {comments[FILE_SERVICES, i, MEMBERS, j]}}}}},'
+            )
     yield "}, comments{"
     highest = 0
     for i, message in enumerate(file.all(FILE_MESSAGES)):
@@ -127,7 +134,9 @@ def descriptors(files: Descriptor) -> Iterator[str]:
         symbols = [("kFile", file.text(NAME)), *(("kType", name) for name, _, _ in types_in(file, scope))]
         for service in file.all(FILE_SERVICES):
             symbols.append(("kService", scope + service.text(NAME)))
-            symbols += [("kMethod", f"{scope}{service.text(NAME)}.{method.text(NAME)}") for method in service.all(MEMBERS)]
+            symbols += [
+                ("kMethod", f"{scope}{service.text(NAME)}.{method.text(NAME)}") for method in service.all(MEMBERS)
+            ]
         for kind, name in symbols:
             yield f'  {{Symbol::Kind::{kind}, "{name}", {{kBytes + {files.data.index(file.data)}, {len(file.data)}}}}},'
     yield "};\nstd::string_view descriptor_set() { return {kBytes, sizeof kBytes - 1}; }"

@@ -5,6 +5,7 @@
 
 It needs a running cluster, such as `kahuna local`.
 """
+
 import os
 import statistics
 import time

@@ -1,4 +1,5 @@
 """The file of budgets, and the comparison of counts with it."""
+
 import re
 from dataclasses import dataclass, field
 
@@ -29,8 +30,10 @@ def format_number(value: float) -> str:
 def format_table(table: Table) -> str:
     columns = list(dict.fromkeys(name for row in table.values() for name in row))
     lines = [["operation", *columns]]
-    lines += [[operation, *(format_number(row[name]) if name in row else "-" for name in columns)]
-              for operation, row in table.items()]
+    lines += [
+        [operation, *(format_number(row[name]) if name in row else "-" for name in columns)]
+        for operation, row in table.items()
+    ]
     first, *widths = (max(map(len, column)) for column in zip(*lines))
     return "\n".join("  ".join([name.ljust(first), *map(str.rjust, cells, widths)]) for name, *cells in lines)
 
@@ -53,8 +56,9 @@ def parse_budgets(text: str) -> Budgets:
         elif name == "operation":
             columns = cells
         elif len(cells) == len(columns) > 0 and all(re.fullmatch(r"-|\d[\d,]*(\.\d+)?(e-\d+)?", c) for c in cells):
-            budgets.table[name] = {column: float(cell.replace(",", ""))
-                                   for column, cell in zip(columns, cells) if cell != "-"}
+            budgets.table[name] = {
+                column: float(cell.replace(",", "")) for column, cell in zip(columns, cells) if cell != "-"
+            }
         else:
             raise ValueError(f"line {number} of the budgets needs a number in each column; restore the file from git")
     return budgets
@@ -83,5 +87,7 @@ def compare(measured: Table, budgets: Table) -> tuple[list[str], list[str]]:
                 excess = f"{100 * (value / budget - 1):.1f} % " if budget else ""
                 failures.append(f"{found} is {excess}over the budget of {format_number(budget)}")
             elif value < budget * (1 - TOLERANCE):
-                gains.append(f"{found} is {100 * (1 - value / budget):.1f} % below the budget of {format_number(budget)}")
+                gains.append(
+                    f"{found} is {100 * (1 - value / budget):.1f} % below the budget of {format_number(budget)}"
+                )
     return failures, gains

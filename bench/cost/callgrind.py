@@ -1,12 +1,16 @@
 """Callgrind's command line, and the servers' instructions in its profiles."""
+
 import re
 import shutil
 from collections import Counter, defaultdict
 from pathlib import Path
 
 # The whole environment. Callgrind counts `rep movsb` and `rep stosb` once for each byte, so libc must not use them.
-ENVIRONMENT = {"GLIBC_TUNABLES": ":".join(f"glibc.cpu.x86_{name}_threshold=0x40000000"
-                                          for name in ("rep_movsb", "rep_stosb", "non_temporal"))}
+ENVIRONMENT = {
+    "GLIBC_TUNABLES": ":".join(
+        f"glibc.cpu.x86_{name}_threshold=0x40000000" for name in ("rep_movsb", "rep_stosb", "non_temporal")
+    )
+}
 # The counting wrappers and the simulator's getters run while collection is on.
 OVERHEAD_FUNCTION = re.compile(r"kahuna::(cost|sim)::")
 OVERHEAD_FILE = re.compile(r"(bench/cost|sim/world)/\w+\.(cc|h)$")
@@ -14,8 +18,17 @@ OVERHEAD_FILE = re.compile(r"(bench/cost|sim/world)/\w+\.(cc|h)$")
 
 def command(profiles: Path) -> list[str]:
     """The profile of the Nth operation is `profiles` with the suffix .N."""
-    return [str(shutil.which("valgrind")), "--tool=callgrind", "--quiet", "--vgdb=no", "--instr-atstart=no",
-            "--collect-atstart=no", "--separate-recs=1", "--skip-plt=no", f"--callgrind-out-file={profiles}"]
+    return [
+        str(shutil.which("valgrind")),
+        "--tool=callgrind",
+        "--quiet",
+        "--vgdb=no",
+        "--instr-atstart=no",
+        "--collect-atstart=no",
+        "--separate-recs=1",
+        "--skip-plt=no",
+        f"--callgrind-out-file={profiles}",
+    ]
 
 
 class Profile:

@@ -1,4 +1,5 @@
 """Divides a profile's instructions and allocations among the stages of a request."""
+
 import re
 from collections import defaultdict
 

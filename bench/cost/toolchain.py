@@ -1,4 +1,5 @@
 """Describes everything outside the source that changes counts."""
+
 import os
 import re
 import shutil

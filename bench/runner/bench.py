@@ -1,4 +1,5 @@
 """One run of a benchmark: it owns the systems, warms them up, and compares loads."""
+
 import contextlib
 import math
 import tempfile
@@ -31,7 +32,9 @@ class Bench:
         self.next_port: int | None = options.base_port
         if options.dir:
             options.dir.mkdir(parents=True, exist_ok=True)
-        self.out = Path(options.out) if options.out else options.dir / "results.json" if options.always_writes_json else None
+        self.out = (
+            Path(options.out) if options.out else options.dir / "results.json" if options.always_writes_json else None
+        )
         if self.out and (self.out.is_dir() or not self.out.parent.is_dir()):
             raise Failure(f"--out {self.out}: name a file in a directory that exists")
         self.began, self.foreign = time.monotonic(), machine.foreign_seconds([])
@@ -100,16 +103,26 @@ class Bench:
             limit = 12 * min(getattr(self.options, "seconds", ROUND_S), ROUND_S)
         steps = math.ceil(limit / WARM_STEP_S)
         for _ in range(steps):
-            if min((count for system in cold for count in system.flushes.counts()), default=WARM_FLUSHES) >= WARM_FLUSHES:
+            if (
+                min((count for system in cold for count in system.flushes.counts()), default=WARM_FLUSHES)
+                >= WARM_FLUSHES
+            ):
                 break
             for write in cold.values():
                 write(limit / steps)
             spent += limit / steps
         for system in cold:
             system.write, counts = None, system.flushes.counts()
-            self.results.say(f"warm-up of {system.name}", f"{spent:g} s, flushes of each node: {counts}", seconds=spent, flushes=counts)
+            self.results.say(
+                f"warm-up of {system.name}",
+                f"{spent:g} s, flushes of each node: {counts}",
+                seconds=spent,
+                flushes=counts,
+            )
             if min(counts) < WARM_FLUSHES:
-                self.results.warn(f"{system.name} is not warm: each node needs {WARM_FLUSHES} flushes; raise --warm-limit")
+                self.results.warn(
+                    f"{system.name} is not warm: each node needs {WARM_FLUSHES} flushes; raise --warm-limit"
+                )
 
     def sample(self, title: str, loads: Mapping[str, Load], rounds: int = 0) -> dict[str, list[Sample]]:
         """Fills and warms the systems, and then runs the rounds."""
@@ -126,7 +139,11 @@ class Bench:
 
         def turn(name: str) -> Sample:
             sample = meter.take(loads[name], options.seconds, options.warmup)
-            note("{}, {}: {rate:,.0f} /s, p50 {p50_us:,.0f} us, p99 {p99_us:,.0f} us".format(title, name, **sample.figures()))
+            note(
+                "{}, {}: {rate:,.0f} /s, p50 {p50_us:,.0f} us, p99 {p99_us:,.0f} us".format(
+                    title, name, **sample.figures()
+                )
+            )
             return sample
 
         series = alternate(rounds or options.rounds, [partial(turn, name) for name in loads])
@@ -134,8 +151,13 @@ class Bench:
             meter.close(system)
         return dict(zip(loads, series))
 
-    def show(self, title: str, series: Mapping[str, list[Sample]], pairs: Sequence[tuple[str, str]] = (),
-             extra: Sequence[str] = ()) -> None:
+    def show(
+        self,
+        title: str,
+        series: Mapping[str, list[Sample]],
+        pairs: Sequence[tuple[str, str]] = (),
+        extra: Sequence[str] = (),
+    ) -> None:
         """Each pair names a load and its baseline. By default the first load is the baseline of the others."""
         first, *others = series
         if self.options.counts:
@@ -145,8 +167,9 @@ class Bench:
             print(f"  {name}:", *(f"{rate:.0f}" for rate in column(series[name], "rate")))
         self.results.ratios(title, series, pairs or [(name, first) for name in others])
 
-    def compare(self, title: str, loads: Mapping[str, Load], pairs: Sequence[tuple[str, str]] = (),
-                extra: Sequence[str] = ()) -> dict[str, list[Sample]]:
+    def compare(
+        self, title: str, loads: Mapping[str, Load], pairs: Sequence[tuple[str, str]] = (), extra: Sequence[str] = ()
+    ) -> dict[str, list[Sample]]:
         series = self.sample(title, loads)
         self.show(title, series, pairs, extra)
         return series

@@ -1,4 +1,5 @@
 """A load whose live data stays constant while its names change, for real and simulated nodes."""
+
 import base64
 import http.client
 import json
@@ -30,8 +31,10 @@ class Session(ExitStack):
     def __init__(self, host: str, ports: Mapping[str, int]) -> None:
         super().__init__()
         self.host, self.ports = host, ports
-        self.lines = {name: self.enter_context(closing(http.client.HTTPConnection(host, ports[name], timeout=TIMEOUT_S)))
-                      for name in ("http", "etcd")}
+        self.lines = {
+            name: self.enter_context(closing(http.client.HTTPConnection(host, ports[name], timeout=TIMEOUT_S)))
+            for name in ("http", "etcd")
+        }
 
     @cached_property
     def redis(self) -> resp.Client:
@@ -44,7 +47,12 @@ class Session(ExitStack):
 
     def fetch(self, protocol: str, path: str, body: object = None) -> str:
         line = self.lines[protocol]
-        line.request("POST" if body else "GET", path, json.dumps(body).encode() if body else None, {"Content-Type": "application/json"})
+        line.request(
+            "POST" if body else "GET",
+            path,
+            json.dumps(body).encode() if body else None,
+            {"Content-Type": "application/json"},
+        )
         response = line.getresponse()
         text = response.read().decode()
         if response.status != 200:
@@ -71,13 +79,19 @@ def lock(session: Session) -> None:
 
 
 def leases(session: Session) -> None:
-    session.call("/kahuna.v1.Keys/Put", key=f"workers/{new_name()}", lease=session.call("/kahuna.v1.Leases/Grant", ttlMs=4000)["lease"])
+    session.call(
+        "/kahuna.v1.Keys/Put",
+        key=f"workers/{new_name()}",
+        lease=session.call("/kahuna.v1.Leases/Grant", ttlMs=4000)["lease"],
+    )
     session.call("/v3/kv/put", key=etcd_name(), value=etcd_name(), lease=session.call("/v3/lease/grant", TTL=4)["ID"])
 
 
 def queue(session: Session) -> None:
     if (length := session.redis("RPUSH", "jobs", *[new_name(100) for _ in range(20)])) > 1000:
-        session.pipeline(("LPOP", "jobs", length - 1000), ("BLMOVE", "jobs", "busy", "LEFT", "LEFT", 1), ("DEL", "busy"))
+        session.pipeline(
+            ("LPOP", "jobs", length - 1000), ("BLMOVE", "jobs", "busy", "LEFT", "LEFT", 1), ("DEL", "busy")
+        )
 
 
 def expiring_sorted_set(session: Session) -> None:
@@ -87,15 +101,27 @@ def expiring_sorted_set(session: Session) -> None:
 
 def abandoned_connections(session: Session) -> None:
     watch = json.dumps({"create_request": {"key": etcd_name()}})
-    requests = [("redis", f"BLPOP {new_name()} 0\r\n"), ("redis", f"SUBSCRIBE {new_name()}\r\n"),
-                ("redis", f"WATCH {new_name()}\r\nMULTI\r\nSET x 1\r\n"),
-                ("http", f"GET /v1/keys?prefix={new_name()}&watch HTTP/1.1\r\nHost: localhost\r\n\r\n"),
-                ("etcd", f"POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: {len(watch)}\r\n\r\n{watch}")]
+    requests = [
+        ("redis", f"BLPOP {new_name()} 0\r\n"),
+        ("redis", f"SUBSCRIBE {new_name()}\r\n"),
+        ("redis", f"WATCH {new_name()}\r\nMULTI\r\nSET x 1\r\n"),
+        ("http", f"GET /v1/keys?prefix={new_name()}&watch HTTP/1.1\r\nHost: localhost\r\n\r\n"),
+        ("etcd", f"POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: {len(watch)}\r\n\r\n{watch}"),
+    ]
     with ExitStack() as stack:
         for protocol, text in requests:
-            stack.enter_context(socket.create_connection((session.host, session.ports[protocol]), TIMEOUT_S)).sendall(text.encode())
+            stack.enter_context(socket.create_connection((session.host, session.ports[protocol]), TIMEOUT_S)).sendall(
+                text.encode()
+            )
         time.sleep(0.1)
 
 
 Step = Callable[[Session], None]
-STEPS_PER_S: dict[Step, int] = {expiring_keys: 2, lock: 15, leases: 3, queue: 4, expiring_sorted_set: 2, abandoned_connections: 3}
+STEPS_PER_S: dict[Step, int] = {
+    expiring_keys: 2,
+    lock: 15,
+    leases: 3,
+    queue: 4,
+    expiring_sorted_set: 2,
+    abandoned_connections: 3,
+}

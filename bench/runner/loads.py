@@ -1,4 +1,5 @@
 """The load generators, `kahuna bench` and etcd_load, and their reports."""
+
 import contextlib
 import json
 import subprocess
@@ -68,16 +69,43 @@ class Generator(Load):
 
 
 def _data(options: Namespace, keys: int, value_size: int = 0) -> list[object]:
-    return ["--keys", keys or getattr(options, "keys", 10_000), "--value-size", value_size or getattr(options, "value_size", 128)]
+    return [
+        "--keys",
+        keys or getattr(options, "keys", 10_000),
+        "--value-size",
+        value_size or getattr(options, "value_size", 128),
+    ]
 
 
-def kahuna_bench(options: Namespace, system: System, workload: str, *flags: object, protocol: str = "", keys: int = 0,
-                 value_size: int = 0, prefix: str = "bench-", ephemeral: bool = False) -> Generator:
+def kahuna_bench(
+    options: Namespace,
+    system: System,
+    workload: str,
+    *flags: object,
+    protocol: str = "",
+    keys: int = 0,
+    value_size: int = 0,
+    prefix: str = "bench-",
+    ephemeral: bool = False,
+) -> Generator:
     """The default protocol is the system's first. Options give the default keys and values."""
     protocol = protocol or next(iter(system.endpoints))
-    shared = [options.program, "bench", "--json", "--timeout", 60, "--protocol", protocol, "--prefix", prefix,
-              "--endpoints", system.endpoints["http" if protocol in ("grpc", "v1") else protocol], *system.client_flags,
-              *_data(options, keys, value_size), *(["--ephemeral"] if ephemeral else [])]
+    shared = [
+        options.program,
+        "bench",
+        "--json",
+        "--timeout",
+        60,
+        "--protocol",
+        protocol,
+        "--prefix",
+        prefix,
+        "--endpoints",
+        system.endpoints["http" if protocol in ("grpc", "v1") else protocol],
+        *system.client_flags,
+        *_data(options, keys, value_size),
+        *(["--ephemeral"] if ephemeral else []),
+    ]
     fill = (*shared, "--workload", "get", "--fill", "only") if workload in FILLED or workload.startswith("ycsb") else ()
     return Generator(system, [*shared, "--workload", workload, "--fill", "never", *flags], fill)
 
@@ -88,8 +116,9 @@ def etcd_load_program(options: Namespace) -> Path:
     return path
 
 
-def etcd_load(options: Namespace, system: System, workload: str, *flags: object, keys: int = 0,
-              ports: Sequence[int] = ()) -> Generator:
+def etcd_load(
+    options: Namespace, system: System, workload: str, *flags: object, keys: int = 0, ports: Sequence[int] = ()
+) -> Generator:
     """Spreads its connections over `ports`, or over the system's ports for etcd's protocol."""
     listed = ",".join(map(str, ports)) or system.endpoints["etcd"].replace("127.0.0.1:", "")
     shared = [etcd_load_program(options), "--ports", listed, *_data(options, keys)]

@@ -1,4 +1,5 @@
 """Reads the kernel's counters."""
+
 import contextlib
 import mmap
 import os
@@ -40,7 +41,11 @@ def written_bytes(pid: int) -> int:
 def foreign_seconds(children: Iterable[int]) -> float:
     """Grows by the processor time of other programs, and of other virtual machines. `children` are the running ones."""
     user, nice, system, _, _, _, _, stolen = map(int, Path("/proc/stat").read_bytes().split()[1:9])
-    return (user + nice + system + stolen) / os.sysconf("SC_CLK_TCK") - sum(os.times()[:4]) - sum(map(cpu_seconds, children))
+    return (
+        (user + nice + system + stolen) / os.sysconf("SC_CLK_TCK")
+        - sum(os.times()[:4])
+        - sum(map(cpu_seconds, children))
+    )
 
 
 def disk_counts(directory: Path) -> tuple[int, int]:
@@ -73,9 +78,12 @@ def synced_write_us(directory: Path, rate: int, seconds: float) -> list[float]:
 def kernel_counts(directory: Path) -> dict[str, int]:
     """Of all programs, by the names of the fields of a Sample."""
     writes, written = disk_counts(directory)
-    return {"disk_writes": writes, "disk_bytes": written,
-            "switches": int(Path("/proc/stat").read_bytes().partition(b"ctxt")[2].split()[0]),
-            "packets": int(Path("/proc/net/dev").read_bytes().partition(b" lo:")[2].split()[1])}
+    return {
+        "disk_writes": writes,
+        "disk_bytes": written,
+        "switches": int(Path("/proc/stat").read_bytes().partition(b"ctxt")[2].split()[0]),
+        "packets": int(Path("/proc/net/dev").read_bytes().partition(b" lo:")[2].split()[1]),
+    }
 
 
 def loopback_bytes() -> int:

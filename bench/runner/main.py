@@ -1,4 +1,5 @@
 """Finds the benchmarks, and runs the one that the command line names."""
+
 import argparse
 import importlib
 import pkgutil
@@ -23,8 +24,12 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     names = parser.add_subparsers(dest="benchmark", required=True, metavar="NAME")
     for name in BENCHMARKS:
         module = importlib.import_module(f"{benchmarks.__name__}.{name}")
-        its = names.add_parser(name, help=str(module.__doc__).partition("\n")[0], description=module.__doc__,
-                               formatter_class=argparse.RawDescriptionHelpFormatter)
+        its = names.add_parser(
+            name,
+            help=str(module.__doc__).partition("\n")[0],
+            description=module.__doc__,
+            formatter_class=argparse.RawDescriptionHelpFormatter,
+        )
         its.set_defaults(measure=module.measure)
         module.declare(its)
         production.declare(its, name)

@@ -1,4 +1,5 @@
 """Takes samples, and charges each system's processor time to the load that caused it."""
+
 import statistics
 import time
 from collections.abc import Sequence
@@ -19,7 +20,9 @@ class Meter:
 
     def __init__(self, systems: Sequence[System], directory: Path, results: Results) -> None:
         self.systems, self.directory, self.results = systems, directory, results
-        self.open: dict[System, tuple[Sample, float, float]] = {}  # with the time and processor time up to which it is charged
+        self.open: dict[
+            System, tuple[Sample, float, float]
+        ] = {}  # with the time and processor time up to which it is charged
 
     def foreign_seconds(self) -> float:
         relays = [system.delay.process.pid for system in self.systems if system.delay]
@@ -47,11 +50,17 @@ class Meter:
         report, (ended, cpu, _, threads) = turn.result(), self.read(system)
         # A generator's start takes an unknown time, so the end of its warm-up is counted back from its exit.
         _, cpu_before, counts, threads_before = min(readings, key=lambda reading: abs(ended - seconds - reading[0]))
-        nodes = [[used - earlier.get(thread, 0) for thread, used in later.items()] for earlier, later in zip(threads_before, threads)]
-        sample = Sample(report, cpu - cpu_before,
-                        busiest_thread=max((max(node) / sum(node) for node in nodes if sum(node)), default=0),
-                        foreign_cores=(self.foreign_seconds() - foreign) / (ended - began),
-                        relay_cores=(system.relay_seconds() - relay) / (ended - began))
+        nodes = [
+            [used - earlier.get(thread, 0) for thread, used in later.items()]
+            for earlier, later in zip(threads_before, threads)
+        ]
+        sample = Sample(
+            report,
+            cpu - cpu_before,
+            busiest_thread=max((max(node) / sum(node) for node in nodes if sum(node)), default=0),
+            foreign_cores=(self.foreign_seconds() - foreign) / (ended - began),
+            relay_cores=(system.relay_seconds() - relay) / (ended - began),
+        )
         self.open[system] = sample, ended, cpu
         self.settle(system, seconds)
         self.close(system)  # in two parts, so that an error of the idle cost over a long pause cannot cancel this work

@@ -1,4 +1,5 @@
 """The options that benchmarks share, and the types of their values."""
+
 import math
 import os
 import shutil
@@ -54,16 +55,32 @@ def require(path: Path | str, remedy: str) -> None:
 
 
 def add_program(parser: ArgumentParser) -> None:
-    parser.add_argument("program", nargs="?", type=program, default=str(BUILD / "bin/kahuna"), metavar="KAHUNA",
-                        help="the binary (bin/kahuna in $KAHUNA_BUILD, or in build/release)")
+    parser.add_argument(
+        "program",
+        nargs="?",
+        type=program,
+        default=str(BUILD / "bin/kahuna"),
+        metavar="KAHUNA",
+        help="the binary (bin/kahuna in $KAHUNA_BUILD, or in build/release)",
+    )
 
 
 def add_servers(parser: ArgumentParser, loops: int = 1) -> None:
     add = parser.add_argument_group("servers").add_argument
-    add("--loops", type=int, default=os.environ.get("KAHUNA_LOOPS", loops), help="of each node; 0: the default (%(default)s)")
+    add(
+        "--loops",
+        type=int,
+        default=os.environ.get("KAHUNA_LOOPS", loops),
+        help="of each node; 0: the default (%(default)s)",
+    )
     add("--flag", action="append", default=[], help="an argument for Kahuna's servers, as in --flag=--reads=lease")
     add("--delay-ms", type=number, default=0, help="between nodes, in each direction; clients have no delay (0)")
-    add("--warm-limit", type=number, metavar="S", help="seconds of puts until the first flushes, at most (60; less for short rounds)")
+    add(
+        "--warm-limit",
+        type=number,
+        metavar="S",
+        help="seconds of puts until the first flushes, at most (60; less for short rounds)",
+    )
     add("--dir", type=Path, help="parent of the data directories ($TMPDIR; build/NAME for compare, idle and stream)")
     add("--base-port", type=count, help="the first of the clusters' ports (free ports)")
     add("--verbose", action="store_true", help="prints the logs of Kahuna's servers when they stop")
@@ -74,7 +91,11 @@ def add_rounds(parser: ArgumentParser, rounds: int, warmup: float = 0) -> None:
     add("--rounds", type=count, default=rounds, help="an even number cancels a steady drift (%(default)s)")
     add("--seconds", type=duration, default=ROUND_S, help="of each load in each round (%(default)s)")
     add("--warmup", type=number, default=warmup, help="unmeasured seconds before each of these (%(default)s)")
-    add("--counts", action="store_true", help="the tables also list context switches, packets and disk writes for an operation")
+    add(
+        "--counts",
+        action="store_true",
+        help="the tables also list context switches, packets and disk writes for an operation",
+    )
     add("--each", action="store_true", help="the tables also list the rate of each round")
 
 
@@ -84,7 +105,9 @@ def add_keys(parser: ArgumentParser) -> None:
 
 
 def add_etcd(parser: ArgumentParser) -> None:
-    parser.add_argument("--etcd", type=program, help="another etcd than the current one, which is built from its Go module")
+    parser.add_argument(
+        "--etcd", type=program, help="another etcd than the current one, which is built from its Go module"
+    )
     parser.add_argument("--load", type=program, help="etcd_load, if it is not in the build directory of KAHUNA")
 
 

@@ -1,4 +1,5 @@
 """The switch --production: a round trip of 2 ms between nodes, and servers with their default settings."""
+
 import os
 import re
 from argparse import SUPPRESS, ArgumentParser, Namespace

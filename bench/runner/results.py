@@ -1,4 +1,5 @@
 """Prints tables and warnings, and collects them for the JSON file. Progress goes to standard error."""
+
 import dataclasses
 import json
 import sys
@@ -63,39 +64,78 @@ class Results:
         return failed + unknown
 
     def latencies(self, name: str, report: Mapping[str, Any]) -> None:
-        times = ", ".join(f"{each} {report['latency_us'][each] / 1000:.2f} ms" for each in ("p50", "p99", "p99.9", "max"))
+        times = ", ".join(
+            f"{each} {report['latency_us'][each] / 1000:.2f} ms" for each in ("p50", "p99", "p99.9", "max")
+        )
         self.say(name, f"{report['operations']} puts, {self.check_requests(name, [report])} failed; {times}", **report)
 
     def table(self, title: str, series: Mapping[str, Sequence[Sample]], extra: Sequence[str] = ()) -> None:
-        rows = [[title, "a second", "p50 us", "p99 us", "CPU us", "mean CPU", "failed", *(EXTRA_COLUMNS[each] for each in extra)]]
+        rows = [
+            [
+                title,
+                "a second",
+                "p50 us",
+                "p99 us",
+                "CPU us",
+                "mean CPU",
+                "failed",
+                *(EXTRA_COLUMNS[each] for each in extra),
+            ]
+        ]
         self.figures[title] = {"loads": {}, "ratios": {}}
         for name, samples in series.items():
             its = {figure: Spread.of(column(samples, figure)) for figure in samples[0].figures()}
-            mean, failed = mean_cpu_us(samples), self.check_requests(f"{title}, {name}", [each.report for each in samples])
+            mean, failed = (
+                mean_cpu_us(samples),
+                self.check_requests(f"{title}, {name}", [each.report for each in samples]),
+            )
             self.figures[title]["loads"][name] = {**its, "mean_cpu_us": mean, "failed": failed, "rounds": samples}
-            rows.append([name, f"{its['rate']:,.0f}", f"{its['p50_us'].median:,.0f}", f"{its['p99_us'].median:,.0f}",
-                         *([f"{its['cpu_us']:.1f}", f"{mean:.1f}"] if mean else ["-", "-"]), str(failed),
-                         *(f"{its[each].median:.2f}" for each in extra)])
+            rows.append(
+                [
+                    name,
+                    f"{its['rate']:,.0f}",
+                    f"{its['p50_us'].median:,.0f}",
+                    f"{its['p99_us'].median:,.0f}",
+                    *([f"{its['cpu_us']:.1f}", f"{mean:.1f}"] if mean else ["-", "-"]),
+                    str(failed),
+                    *(f"{its[each].median:.2f}" for each in extra),
+                ]
+            )
             self.check_length(min(each.report["seconds"] for each in samples))
         print_rows(rows)
         cores = [each.foreign_cores for samples in series.values() for each in samples]
         if disturbed := sum(each > FOREIGN_CORES_MAX for each in cores):
-            self.warn(f"{title}: other programs or virtual machines used up to {max(cores):.1f} cores, "
-                      f"in {disturbed} of {len(cores)} turns")
+            self.warn(
+                f"{title}: other programs or virtual machines used up to {max(cores):.1f} cores, "
+                f"in {disturbed} of {len(cores)} turns"
+            )
 
     def ratios(self, title: str, series: Mapping[str, Sequence[Sample]], pairs: Sequence[tuple[str, str]]) -> None:
         """Follows the `table` with that title. Each pair names a load and its baseline."""
         rows = [["ratio", "rate", "p50", "p99", "CPU", "mean CPU"]]
         for name, baseline in pairs:
-            its = {figure: ratio(column(series[name], figure), column(series[baseline], figure))
-                   for figure in ("rate", "p50_us", "p99_us", "cpu_us")}
+            its = {
+                figure: ratio(column(series[name], figure), column(series[baseline], figure))
+                for figure in ("rate", "p50_us", "p99_us", "cpu_us")
+            }
             means = mean_cpu_us(series[name]), mean_cpu_us(series[baseline])
             self.figures[title]["ratios"][f"{name} / {baseline}"] = dict[str, object](its, mean_cpu_us=quotient(*means))
-            rows.append([f"{name} / {baseline}", f"{its['rate']:.2f}", f"{its['p50_us']:.2f}", f"{its['p99_us'].median:.2f}",
-                         *([f"{its['cpu_us']:.3f}", f"{quotient(*means):.3f}"] if all(means) else ["-", "-"])])
+            rows.append(
+                [
+                    f"{name} / {baseline}",
+                    f"{its['rate']:.2f}",
+                    f"{its['p50_us']:.2f}",
+                    f"{its['p99_us'].median:.2f}",
+                    *([f"{its['cpu_us']:.3f}", f"{quotient(*means):.3f}"] if all(means) else ["-", "-"]),
+                ]
+            )
         if pairs:
             print_rows(rows)
 
     def write(self, path: Path, **context: object) -> None:
-        text = json.dumps(context | vars(self), default=lambda it: vars(it) if dataclasses.is_dataclass(it) else str(it))
-        path.write_text(json.dumps(json.loads(text, parse_constant=lambda _: None), indent=1) + "\n")  # JSON has no infinity
+        text = json.dumps(
+            context | vars(self), default=lambda it: vars(it) if dataclasses.is_dataclass(it) else str(it)
+        )
+        path.write_text(
+            json.dumps(json.loads(text, parse_constant=lambda _: None), indent=1) + "\n"
+        )  # JSON has no infinity

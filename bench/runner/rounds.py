@@ -1,4 +1,5 @@
 """The order of turns, and the statistics of their samples."""
+
 import math
 import statistics
 from collections.abc import Callable, Iterable, Sequence
@@ -58,11 +59,18 @@ class Sample:
 
     def figures(self) -> dict[str, float]:
         operations, latency = self.report["operations"], self.report["latency_us"]
-        return {"rate": quotient(operations, self.report["seconds"]), "p50_us": latency["p50"], "p99_us": latency["p99"],
-                "cpu_us": mean_cpu_us([self]), "writes": quotient(self.disk_writes, operations),
-                "disk_kb": quotient(self.disk_bytes / 1000, operations),
-                "switches": quotient(self.switches, operations), "packets": quotient(self.packets, operations),
-                "busiest_thread": self.busiest_thread, "relay_cores": self.relay_cores}
+        return {
+            "rate": quotient(operations, self.report["seconds"]),
+            "p50_us": latency["p50"],
+            "p99_us": latency["p99"],
+            "cpu_us": mean_cpu_us([self]),
+            "writes": quotient(self.disk_writes, operations),
+            "disk_kb": quotient(self.disk_bytes / 1000, operations),
+            "switches": quotient(self.switches, operations),
+            "packets": quotient(self.packets, operations),
+            "busiest_thread": self.busiest_thread,
+            "relay_cores": self.relay_cores,
+        }
 
 
 def column(samples: Sequence[Sample], figure: str) -> list[float]:

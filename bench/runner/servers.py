@@ -1,4 +1,5 @@
 """Starts the systems under test with tests/harness. Each runs until the end of the benchmark or of its scope."""
+
 import contextlib
 import json
 import shutil
@@ -43,28 +44,50 @@ def check_delay(system: System) -> None:
 class Kahuna(System):
     """Has `size` founders, and `spare` nodes that the benchmark starts. `prepare` may change the cluster before its start."""
 
-    def __init__(self, bench: Bench, name: str = "Kahuna", *flags: object, program: Path | None = None, size: int = 3,
-                 spare: int = 0, protocols: Sequence[str] = (), loops: int = 0,
-                 prepare: Callable[[Cluster], object] = lambda _: None) -> None:
+    def __init__(
+        self,
+        bench: Bench,
+        name: str = "Kahuna",
+        *flags: object,
+        program: Path | None = None,
+        size: int = 3,
+        spare: int = 0,
+        protocols: Sequence[str] = (),
+        loops: int = 0,
+        prepare: Callable[[Cluster], object] = lambda _: None,
+    ) -> None:
         options, program = bench.options, program or bench.options.program
         if options.production:
             production.check_environment(program)
         bench.results.version(name, f"{run(program, '--version').stdout.strip()} ({program})")
-        cluster = Cluster(program, size, protocols=protocols, flags=[*flags, *options.flag], directory=bench.directory(),
-                          first_port=bench.first_port((size + spare) * (1 + len(protocols))))
+        cluster = Cluster(
+            program,
+            size,
+            protocols=protocols,
+            flags=[*flags, *options.flag],
+            directory=bench.directory(),
+            first_port=bench.first_port((size + spare) * (1 + len(protocols))),
+        )
         bench.stack.callback(cluster.close)
         super().__init__(name, cluster.nodes, {protocol: cluster.endpoints(protocol) for protocol in cluster.protocols})
         self.cluster, self.spares = cluster, [cluster.add() for _ in range(spare)]
         self.keeps_defaults: bool = options.production
         for node in cluster.nodes:
             if not self.keeps_defaults:  # variables, so that --flag overrides them
-                node.environment |= {"KAHUNA_LOOPS": str(loops or options.loops), "KAHUNA_LOG_LEVEL": "info" if options.verbose else "error"}
+                node.environment |= {
+                    "KAHUNA_LOOPS": str(loops or options.loops),
+                    "KAHUNA_LOG_LEVEL": "info" if options.verbose else "error",
+                }
             if options.verbose:
                 bench.stack.callback(lambda its: print(its.log(), file=sys.stderr), node)
         prepare(cluster)
         self.client_flags, self.delay = cluster.client_flags, delay_between(bench, cluster.nodes, cluster.ports())
-        self.flushes = Flushes([node.data / "engine" for node in cluster.founders], (".sst", ".full", ".delta"), FLUSH_BYTES_MIN)
-        self.write = lambda seconds: kahuna_bench(options, self, "put", "--connections", 4, "--pipeline", 256).drive(seconds, 0)
+        self.flushes = Flushes(
+            [node.data / "engine" for node in cluster.founders], (".sst", ".full", ".delta"), FLUSH_BYTES_MIN
+        )
+        self.write = lambda seconds: kahuna_bench(options, self, "put", "--connections", 4, "--pipeline", 256).drive(
+            seconds, 0
+        )
         for node in cluster.founders:
             node.start()
         cluster.await_ready(START_S)
@@ -81,12 +104,25 @@ class Kahuna(System):
 
     def leader_counts(self) -> list[int]:
         """How many partitions each founder leads, by its own report."""
-        statuses = {each["status"]["name"]: each["status"]["partitions"] for each in self.json("status") if "status" in each}
-        return [sum(partition.get("role") == "leader" for partition in statuses.get(node.name, [])) for node in self.cluster.founders]
+        statuses = {
+            each["status"]["name"]: each["status"]["partitions"] for each in self.json("status") if "status" in each
+        }
+        return [
+            sum(partition.get("role") == "leader" for partition in statuses.get(node.name, []))
+            for node in self.cluster.founders
+        ]
 
     def command(self, *arguments: object) -> list[object]:
         """A verb of the servers' own binary."""
-        return [self.cluster.program, *arguments, "--endpoints", self.endpoints["native"], "--timeout", 60, *self.cluster.client_flags]
+        return [
+            self.cluster.program,
+            *arguments,
+            "--endpoints",
+            self.endpoints["native"],
+            "--timeout",
+            60,
+            *self.cluster.client_flags,
+        ]
 
     def run(self, *arguments: object) -> str:
         return str(run(*self.command(*arguments), timeout_s=None).stdout)
@@ -102,9 +138,15 @@ def etcd(bench: Bench, name: str = "etcd") -> System:
     except Missing as error:
         raise Failure(f"{error}; or name another etcd with --etcd") from error
     bench.results.version(name, f"{version_of(program)} ({program})")
-    cluster = bench.stack.enter_context(EtcdCluster(
-        program, flags=[f"--quota-backend-bytes={8 << 30}", "--logger=zap", "--log-level=error"], directory=bench.directory(),
-        first_port=bench.first_port(6), delay_ms=options.delay_ms))
+    cluster = bench.stack.enter_context(
+        EtcdCluster(
+            program,
+            flags=[f"--quota-backend-bytes={8 << 30}", "--logger=zap", "--log-level=error"],
+            directory=bench.directory(),
+            first_port=bench.first_port(6),
+            delay_ms=options.delay_ms,
+        )
+    )
     # etcd commits its store ten times a second. Its slow cycle is the snapshot, after which it trims its log.
     flushes = Flushes([cluster.directory / node.name / "member/snap" for node in cluster.nodes], [".snap"])
     system = System(name, cluster.nodes, {"etcd": cluster.endpoints()}, cluster.delay, flushes=flushes)

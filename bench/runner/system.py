@@ -1,4 +1,5 @@
 """A running system under test, as the runner observes it."""
+
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -23,8 +24,11 @@ class Flushes:
 
     def counts(self) -> list[int]:
         for directory, seen in self.seen.items():
-            seen.update(path for path, size in machine.file_sizes(directory).items()
-                        if path.suffix in self.suffixes and size >= self.bytes_min)
+            seen.update(
+                path
+                for path, size in machine.file_sizes(directory).items()
+                if path.suffix in self.suffixes and size >= self.bytes_min
+            )
         return list(map(len, self.seen.values()))
 
 
@@ -58,7 +62,9 @@ class System:
             before = [(pid, machine.cpu_seconds(pid), machine.written_bytes(pid)) for pid in self.pids()]
             time.sleep(window_s)
             cores = [(machine.cpu_seconds(pid) - cpu) / window_s for pid, cpu, _ in before]
-            writes = any(machine.written_bytes(pid) - written > IDLE_BYTES_PER_S * window_s for pid, _, written in before)
+            writes = any(
+                machine.written_bytes(pid) - written > IDLE_BYTES_PER_S * window_s for pid, _, written in before
+            )
             if max(cores, default=0) < IDLE_CORES and not writes:
                 self.idle_cores.append(sum(cores))
                 return True

@@ -3,6 +3,7 @@
 
 It needs the system's pip, setuptools and wheel, and no network.
 """
+
 import re
 import shutil
 import sys
@@ -22,8 +23,20 @@ def main(folder: Path) -> None:
         shutil.copy(source / "README.md", copy)
         project = (source / "pyproject.toml").read_text()
         (copy / "pyproject.toml").write_text(re.sub(r'(?m)^version = "[^"]*', rf"\g<0>{commit_time()}", project))
-        output_of(sys.executable, "-m", "pip", "wheel", "--quiet", "--no-index", "--no-deps", "--no-build-isolation",
-                  "--no-cache-dir", "--wheel-dir", folder, copy)
+        output_of(
+            sys.executable,
+            "-m",
+            "pip",
+            "wheel",
+            "--quiet",
+            "--no-index",
+            "--no-deps",
+            "--no-build-isolation",
+            "--no-cache-dir",
+            "--wheel-dir",
+            folder,
+            copy,
+        )
     print(*folder.glob("kahuna_client-*.whl"))
 
 

@@ -5,6 +5,7 @@ Both hold one tree: bin/kahuna, every library that it loads except glibc in libe
 notices in share/doc/kahuna. The script never runs the program, so it also packs a cross build. It needs dpkg, binutils
 and patchelf.
 """
+
 import base64
 import hashlib
 import os
@@ -22,8 +23,15 @@ GLIBC = re.compile(r"(ld-linux.*|lib(c|m|dl|rt|pthread|resolv))\.so\.\d+")
 # The program loads these with dlopen. The system's copies may need a newer OpenSSL than the bundled one.
 LOADED_LATER = ["libcurl.so.4"]
 # A header of each library that is compiled into the program.
-COMPILED_IN = ["boost/json.hpp", "flatbuffers/flatbuffers.h", "CLI/CLI.hpp", "toml++/toml.h", "protozero/types.hpp", "xxhash.h",
-               "/usr/share/nodejs/chart.js/package.json"]
+COMPILED_IN = [
+    "boost/json.hpp",
+    "flatbuffers/flatbuffers.h",
+    "CLI/CLI.hpp",
+    "toml++/toml.h",
+    "protozero/types.hpp",
+    "xxhash.h",
+    "/usr/share/nodejs/chart.js/package.json",
+]
 
 
 def output_of(*words: str | Path) -> str:
@@ -69,7 +77,9 @@ def packages_of(files: list[Path]) -> set[str]:
     """One search for all files, since each reads dpkg's whole database. dpkg may know /usr/lib as /lib."""
     paths = [str(file).removeprefix("/usr") for file in files]
     search = subprocess.run(["dpkg-query", "-S", *files, *paths], capture_output=True, text=True, check=False)
-    owners = {path: package for package, path in re.findall(r"^(\S+?)(?:, \S+)*: (?:/usr)?(/.*)", search.stdout, re.MULTILINE)}
+    owners = {
+        path: package for package, path in re.findall(r"^(\S+?)(?:, \S+)*: (?:/usr)?(/.*)", search.stdout, re.MULTILINE)
+    }
     for file, path in zip(files, paths):
         if path not in owners:
             sys.exit(f"make.py: no package owns {file}, so its licence is unknown")
@@ -80,8 +90,11 @@ def write_notices(folder: Path, files: list[Path], rocksdb: Path | None) -> None
     files = [file for file in files if not (rocksdb and file.is_relative_to(rocksdb.resolve()))]
     shutil.copytree("/usr/share/common-licenses", folder / "common-licenses")
     system = re.findall(r'^PRETTY_NAME="(.*)"', Path("/etc/os-release").read_text(), re.MULTILINE)[0]
-    index = [f"Kahuna uses these packages of {system}, unchanged. `apt-get source SOURCE=VERSION` fetches their sources.",
-             "A notice that cites /usr/share/common-licenses means the folder common-licenses beside it.", ""]
+    index = [
+        f"Kahuna uses these packages of {system}, unchanged. `apt-get source SOURCE=VERSION` fetches their sources.",
+        "A notice that cites /usr/share/common-licenses means the folder common-licenses beside it.",
+        "",
+    ]
     for package in sorted(packages_of(files)):
         name = package.partition(":")[0]
         notice = Path("/usr/share/doc", name, "copyright")
@@ -91,8 +104,11 @@ def write_notices(folder: Path, files: list[Path], rocksdb: Path | None) -> None
         index.append(output_of("dpkg-query", "-W", "-f=${Package}.txt: ${source:Package}=${source:Version}", package))
     if rocksdb:
         shutil.copy(rocksdb / "share/NOTICE", folder / "librocksdb.txt")
-        index += ["", "This library was compiled from its unchanged source.",
-                  f"librocksdb.txt: {(rocksdb / 'share/SOURCE').read_text().strip()}"]
+        index += [
+            "",
+            "This library was compiled from its unchanged source.",
+            f"librocksdb.txt: {(rocksdb / 'share/SOURCE').read_text().strip()}",
+        ]
     (folder / "README").write_text("\n".join(index) + "\n")
 
 
@@ -110,9 +126,14 @@ def stage(program: Path, tree: Path, architecture: str) -> int:
         shutil.copy(file, tree / "libexec/kahuna" / name)
     shutil.copy(SOURCE / "README.md", doc)
     shutil.copytree(SOURCE / "docs", doc / "docs")
-    shutil.copytree(SOURCE / "deploy", doc / "deploy", ignore=shutil.ignore_patterns("archive", "debian", "optimize", "rocksdb"))
-    write_notices(doc / "notices", [*libraries.values(), *(Path("/usr/include", header) for header in COMPILED_IN)],
-                  bundled_rocksdb(program))
+    shutil.copytree(
+        SOURCE / "deploy", doc / "deploy", ignore=shutil.ignore_patterns("archive", "debian", "optimize", "rocksdb")
+    )
+    write_notices(
+        doc / "notices",
+        [*libraries.values(), *(Path("/usr/include", header) for header in COMPILED_IN)],
+        bundled_rocksdb(program),
+    )
     for path in [tree, *tree.rglob("*")]:
         path.chmod(0o755 if path.is_dir() or path == binary else 0o644)
     needs = output_of("readelf", "-VW", program, *libraries.values())
@@ -131,13 +152,22 @@ def write_archive(tree: Path, file: Path) -> None:
 def write_wheel(tree: Path, folder: Path, version: str, platform: str) -> Path:
     """pip puts `scripts` in PREFIX/bin and `data` in PREFIX, which restores the tree. No Python runs when the command does."""
     name, tag = f"kahuna_server-{version}", f"py3-none-{platform}"
-    files = {f"{name}.data/data/{path.relative_to(tree)}".replace(".data/data/bin/", ".data/scripts/"): path.read_bytes()
-             for path in sorted(tree.rglob("*")) if path.is_file()}
-    files[f"{name}.dist-info/METADATA"] = (f"Metadata-Version: 2.1\nName: kahuna-server\nVersion: {version}\n"
-                                           "Summary: The command kahuna: the server, its verbs and the simulator\n").encode()
-    files[f"{name}.dist-info/WHEEL"] = f"Wheel-Version: 1.0\nGenerator: kahuna\nRoot-Is-Purelib: false\nTag: {tag}\n".encode()
-    record = "".join(f"{path},sha256={base64.urlsafe_b64encode(hashlib.sha256(data).digest()).decode().rstrip('=')},{len(data)}\n"
-                     for path, data in files.items())
+    files = {
+        f"{name}.data/data/{path.relative_to(tree)}".replace(".data/data/bin/", ".data/scripts/"): path.read_bytes()
+        for path in sorted(tree.rglob("*"))
+        if path.is_file()
+    }
+    files[f"{name}.dist-info/METADATA"] = (
+        f"Metadata-Version: 2.1\nName: kahuna-server\nVersion: {version}\n"
+        "Summary: The command kahuna: the server, its verbs and the simulator\n"
+    ).encode()
+    files[f"{name}.dist-info/WHEEL"] = (
+        f"Wheel-Version: 1.0\nGenerator: kahuna\nRoot-Is-Purelib: false\nTag: {tag}\n".encode()
+    )
+    record = "".join(
+        f"{path},sha256={base64.urlsafe_b64encode(hashlib.sha256(data).digest()).decode().rstrip('=')},{len(data)}\n"
+        for path, data in files.items()
+    )
     files[f"{name}.dist-info/RECORD"] = f"{record}{name}.dist-info/RECORD,,\n".encode()
     file = folder / f"{name}-{tag}.whl"
     with zipfile.ZipFile(file, "w") as wheel:
@@ -150,8 +180,14 @@ def write_wheel(tree: Path, folder: Path, version: str, platform: str) -> Path:
 
 def commit_time() -> str:
     """A suffix that makes pip take a later wheel for an upgrade, as stamp.cmake does for apt."""
-    return subprocess.run(["git", "-c", "safe.directory=*", "log", "-1", "--format=+git%cd", "--date=format-local:%Y%m%d%H%M%S"], cwd=SOURCE,
-                          env=os.environ | {"TZ": "UTC"}, capture_output=True, text=True, check=False).stdout.strip()
+    return subprocess.run(
+        ["git", "-c", "safe.directory=*", "log", "-1", "--format=+git%cd", "--date=format-local:%Y%m%d%H%M%S"],
+        cwd=SOURCE,
+        env=os.environ | {"TZ": "UTC"},
+        capture_output=True,
+        text=True,
+        check=False,
+    ).stdout.strip()
 
 
 def main(build: Path, folder: Path) -> None:
@@ -159,7 +195,10 @@ def main(build: Path, folder: Path) -> None:
     architecture = architecture_of(program)
     version = re.findall(r"^CMAKE_PROJECT_VERSION:.*=(.*)", (build / "CMakeCache.txt").read_text(), re.MULTILINE)[0]
     folder.mkdir(parents=True, exist_ok=True)
-    for outdated in [*folder.glob(f"kahuna-*-{architecture}.tar.gz"), *folder.glob(f"kahuna_server-*_{architecture}.whl")]:
+    for outdated in [
+        *folder.glob(f"kahuna-*-{architecture}.tar.gz"),
+        *folder.glob(f"kahuna_server-*_{architecture}.whl"),
+    ]:
         outdated.unlink()
     with tempfile.TemporaryDirectory() as place:
         tree = Path(place, f"kahuna-{version}-linux-{architecture}")
@@ -168,7 +207,9 @@ def main(build: Path, folder: Path) -> None:
         (tree / "share/doc/kahuna/REQUIREMENTS").chmod(0o644)
         archive = folder / f"{tree.name}.tar.gz"
         write_archive(tree, archive)
-        print(archive, write_wheel(tree, folder, version + commit_time(), f"manylinux_2_{glibc}_{architecture}"), sep="\n")
+        print(
+            archive, write_wheel(tree, folder, version + commit_time(), f"manylinux_2_{glibc}_{architecture}"), sep="\n"
+        )
     print(f"The archive and the wheel need glibc 2.{glibc} or later.", file=sys.stderr)
 
 

@@ -88,8 +88,24 @@ def names_in_sources() -> set[str]:
 def start_with_every_metric(cluster: Cluster) -> None:
     """Some metrics need a peer, a certificate, a user with a limit, a quota, a backup schedule or a call of etcd."""
     certificate, key = cluster.directory / "node.pem", cluster.directory / "node.key"
-    run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-keyout", key,
-        "-out", certificate, "-subj", "/OU=kahuna-node/CN=nodes", "-addext", "subjectAltName=IP:127.0.0.1")
+    run(
+        "openssl",
+        "req",
+        "-x509",
+        "-newkey",
+        "ec",
+        "-pkeyopt",
+        "ec_paramgen_curve:P-256",
+        "-noenc",
+        "-keyout",
+        key,
+        "-out",
+        certificate,
+        "-subj",
+        "/OU=kahuna-node/CN=nodes",
+        "-addext",
+        "subjectAltName=IP:127.0.0.1",
+    )
     cluster.client_flags += ["--tls-ca", certificate, "--timeout", 60]
     for node in cluster.nodes:
         node.flags += ["--tls-cert", certificate, "--tls-key", key, "--tls-ca", certificate, "--tls-shared-cert"]
@@ -104,8 +120,10 @@ def start_with_every_metric(cluster: Cluster) -> None:
 
 
 def metrics_table(families: dict[str, Family]) -> str:
-    rows = [(f"`{name}{{{','.join(each.labels)}}}`" if each.labels else f"`{name}`", each.kind, each.meaning)
-            for name, each in sorted(families.items())]
+    rows = [
+        (f"`{name}{{{','.join(each.labels)}}}`" if each.labels else f"`{name}`", each.kind, each.meaning)
+        for name, each in sorted(families.items())
+    ]
     return table(("metric and labels", "type", "meaning"), rows)
 
 

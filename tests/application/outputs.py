@@ -8,8 +8,9 @@ import sys
 
 
 def run(*words: str | pathlib.Path, status: int = 0, **variables: str) -> str:
-    done = subprocess.run(words, env=os.environ | variables, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          text=True, check=False)
+    done = subprocess.run(
+        words, env=os.environ | variables, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False
+    )
     if done.returncode != status:
         sys.exit(f"{done.stdout}\nexited with {done.returncode}: {' '.join(map(str, words))}")
     return done.stdout

@@ -20,11 +20,21 @@ from harness.packages import Missing, python_packages
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 PYTHON = "/usr/bin/python3"  # ./dev installs pip and setuptools for Debian's Python
-LIBRARIES = ("pytest==8.4.2", "hypothesis==6.179.0", "redis==6.4.0", "python-redis-lock==4.0.1", "limits==5.8.0",
-             "Django==5.2.20", "django-redis==7.0.0", "etcd3gw==2.8.0")
+LIBRARIES = (
+    "pytest==8.4.2",
+    "hypothesis==6.179.0",
+    "redis==6.4.0",
+    "python-redis-lock==4.0.1",
+    "limits==5.8.0",
+    "Django==5.2.20",
+    "django-redis==7.0.0",
+    "etcd3gw==2.8.0",
+)
 # The folder's name lists its packages, so these have folders of their own.
-MORE_LIBRARIES = (("requests==2.34.2", "httpx2==2.18.4", "fastapi==0.170.10", "anyio==4.17.0", "SQLAlchemy==2.1.10"),
-                  ("redis==6.4.0", "pottery==3.0.1", "celery==5.7.0", "psycopg[binary]==3.3.11", "coverage==7.18.1", "trio==0.35.0"))
+MORE_LIBRARIES = (
+    ("requests==2.34.2", "httpx2==2.18.4", "fastapi==0.170.10", "anyio==4.17.0", "SQLAlchemy==2.1.10"),
+    ("redis==6.4.0", "pottery==3.0.1", "celery==5.7.0", "psycopg[binary]==3.3.11", "coverage==7.18.1", "trio==0.35.0"),
+)
 NOT_SOURCE = shutil.ignore_patterns("node_modules", "dist", "build", "*.egg-info")
 
 
@@ -45,9 +55,20 @@ def try_python(cache: pathlib.Path, seeds: str) -> None:
     pathlib.Path("test_invoices.py").write_text(blocks[1])
     check_failure(run(*pytest, "test_invoices.py", status=1))
     sql, http, ordinary = blocks[2:]
-    for text, status in (sql, 1), (sql.replace('FROM items")  #', 'FROM items FOR UPDATE")  #'), 0), (http, 1), (ordinary, 0):
+    for text, status in (
+        (sql, 1),
+        (sql.replace('FROM items")  #', 'FROM items FOR UPDATE")  #'), 0),
+        (http, 1),
+        (ordinary, 0),
+    ):
         pathlib.Path("test_manual.py").write_text(text)
-        output = run(*pytest, "test_manual.py", status=status, PYTHONDONTWRITEBYTECODE="1", KAHUNA_SEEDS="100" if status else "20")
+        output = run(
+            *pytest,
+            "test_manual.py",
+            status=status,
+            PYTHONDONTWRITEBYTECODE="1",
+            KAHUNA_SEEDS="100" if status else "20",
+        )
         if status:
             check_failure(output)
     shutil.copytree(HERE / "libraries/shop", "shop")

@@ -217,9 +217,7 @@ def test_mistakes_are_named(test: Callable[[Simulation], Any], words: str) -> No
 
 
 def test_an_unknown_fault_lists_the_known_ones() -> None:
-    assert "there is no fault 'flood'; choose among app-pause" in failure_of(
-        run_alone(print), faults=["flood"]
-    )
+    assert "there is no fault 'flood'; choose among app-pause" in failure_of(run_alone(print), faults=["flood"])
 
 
 def test_a_process_that_blocks_the_others_is_shown(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -65,7 +65,9 @@ def at_most_once(charges):
     assert len(charges) == len(set(charges))
 
 
-@pytest.mark.parametrize(("library", "fault"), [("urllib", "app-cut"), ("requests", "app-reset"), ("httpx", "app-reset")])
+@pytest.mark.parametrize(
+    ("library", "fault"), [("urllib", "app-cut"), ("requests", "app-reset"), ("httpx", "app-reset")]
+)
 def test_a_retry_after_a_lost_reply_charges_twice(library, fault):
     text = failure_of(payments(POSTS[library], 3, at_most_once), seeds=30, faults=fault)
     line = POSTS[library].__code__.co_firstlineno
@@ -77,7 +79,9 @@ def test_a_request_is_lost():
     def all_arrive(charges):
         assert len(charges) == 6
 
-    assert "breaks before its request leaves" in failure_of(payments(POSTS["requests"], 1, all_arrive), seeds=40, faults="app-reset")
+    assert "breaks before its request leaves" in failure_of(
+        payments(POSTS["requests"], 1, all_arrive), seeds=40, faults="app-reset"
+    )
 
 
 @pytest.mark.parametrize("library", POSTS)

@@ -144,7 +144,9 @@ def test_sqlalchemy_loses_an_update_unless_it_locks_the_row(engine):
             assert session.get(Item, 1).stock == 3 - sum(each.ok for each in buyers)
         return [each.ok for each in buyers]
 
-    assert "UPDATE items SET stock=2 WHERE id = 1 -> 1 row  (test_libraries.py:" in failure_of(test, seeds=20, faults=False)
+    assert "UPDATE items SET stock=2 WHERE id = 1 -> 1 row  (test_libraries.py:" in failure_of(
+        test, seeds=20, faults=False
+    )
     results = []
     simulate(seeds=4, faults=False, results=results)(lambda sim: test(sim, True))()
     assert results == [[True] * 3] * 4
@@ -168,7 +170,14 @@ def test_another_database_is_refused_with_the_way_to_sqlite(connect):
 def test_questions_about_the_machine_get_fixed_answers():
     def ask():
         memory = pathlib.Path("/proc/meminfo").read_text().split()[1]
-        return platform.platform(), platform.architecture()[0], os.cpu_count(), os.getloadavg(), shutil.disk_usage(".").free, memory
+        return (
+            platform.platform(),
+            platform.architecture()[0],
+            os.cpu_count(),
+            os.getloadavg(),
+            shutil.disk_usage(".").free,
+            memory,
+        )
 
     name = f"Linux-6.1.0-{platform.machine()}-with-glibc2.36"
     assert results_of(ask) == [(name, "64bit", 4, (0, 0, 0), 50 << 30, str(8 << 20))]

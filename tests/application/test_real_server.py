@@ -32,8 +32,12 @@ def test_a_wrong_flag_shows_the_servers_message():
 
 
 def test_the_server_and_its_data_end_with_a_killed_test(tmp_path):
-    script = "import kahuna.testing, os; print((s := kahuna.testing.Server()).endpoint, flush=True); os.kill(os.getpid(), 9)"
-    done = subprocess.run([sys.executable, "-c", script], env=os.environ | {"TMPDIR": str(tmp_path)}, stdout=subprocess.PIPE, check=False)
+    script = (
+        "import kahuna.testing, os; print((s := kahuna.testing.Server()).endpoint, flush=True); os.kill(os.getpid(), 9)"
+    )
+    done = subprocess.run(
+        [sys.executable, "-c", script], env=os.environ | {"TMPDIR": str(tmp_path)}, stdout=subprocess.PIPE, check=False
+    )
     assert done.returncode == -signal.SIGKILL
     while any(tmp_path.iterdir()):
         time.sleep(0.01)
@@ -47,7 +51,9 @@ def test_sum(request):
 """
 
 
-@pytest.mark.parametrize(("is_old", "options"), [(True, []), (False, ["-p", "no:terminal"]), (False, ["--doctest-modules"])])
+@pytest.mark.parametrize(
+    ("is_old", "options"), [(True, []), (False, ["-p", "no:terminal"]), (False, ["--doctest-modules"])]
+)
 def test_the_plugin_leaves_other_runs_alone(tmp_path: pathlib.Path, is_old, options):
     (tmp_path / "test_it.py").write_text(ORDINARY)
     path = f"{os.environ['OLD_PYTEST']}:" * is_old + os.environ["PYTHONPATH"]

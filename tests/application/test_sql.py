@@ -60,7 +60,9 @@ def test_a_transaction_is_serializable_unless_the_test_says_otherwise(connect):
         simulate(sql="snapshot")
 
 
-@pytest.mark.parametrize(("begin", "lock"), [("BEGIN IMMEDIATE", ""), ("", "FOR UPDATE"), ("BEGIN", "FOR UPDATE OF items")])
+@pytest.mark.parametrize(
+    ("begin", "lock"), [("BEGIN IMMEDIATE", ""), ("", "FOR UPDATE"), ("BEGIN", "FOR UPDATE OF items")]
+)
 def test_writers_that_lock_first_all_succeed(connect, begin, lock):
     results = []
     simulate(seeds=3, faults=False, sql="read committed", results=results)(three_buyers(connect, begin, lock))()
@@ -132,10 +134,17 @@ def use_everything(sql, cursor):
     sql.executescript("""CREATE TABLE IF NOT EXISTS kinds (id INTEGER PRIMARY KEY);
         CREATE TABLE IF NOT EXISTS words (word COLLATE backwards, size pair, kind REFERENCES kinds);
         CREATE TRIGGER IF NOT EXISTS no BEFORE UPDATE ON words BEGIN SELECT raise(ABORT, 'no; never'); END; -- end""")
-    cursor.executemany("INSERT INTO words VALUES (:word, '1,2', NULL)", [{"word": each} for each in ("az", "bbb", "ca")])
+    cursor.executemany(
+        "INSERT INTO words VALUES (:word, '1,2', NULL)", [{"word": each} for each in ("az", "bbb", "ca")]
+    )
     seen = [cursor.rowcount, sql.in_transaction, cursor.connection is sql]
     rows = cursor.execute("SELECT twice(word) AS w, size FROM words ORDER BY word")
-    seen += [dict(rows.fetchone()), [tuple(each) for each in rows.fetchmany(5)], rows.fetchall(), rows.description[0][0]]
+    seen += [
+        dict(rows.fetchone()),
+        [tuple(each) for each in rows.fetchmany(5)],
+        rows.fetchall(),
+        rows.description[0][0],
+    ]
     seen += [sql.execute("SELECT longest(word), ' FOR UPDATE', (SELECT n FROM other.counts) FROM words").fetchone()[:]]
     for wrong in "INSERT INTO words VALUES ('', '', 9)", "UPDATE words SET size = 1", "SELEKT", "SELECT ?", 7:
         with pytest.raises((sqlite3.Error, TypeError)) as caught:
@@ -156,7 +165,9 @@ def configured():
     sql.create_function("twice", 1, lambda word: word * 2)
     sql.create_aggregate("longest", 1, Longest)
     sql.create_collation("backwards", lambda one, other: (one[::-1] > other[::-1]) - (one[::-1] < other[::-1]))
-    sql.executescript("PRAGMA foreign_keys = ON; ATTACH ':memory:' AS other; CREATE TABLE other.counts AS SELECT 7 AS n")
+    sql.executescript(
+        "PRAGMA foreign_keys = ON; ATTACH ':memory:' AS other; CREATE TABLE other.counts AS SELECT 7 AS n"
+    )
     return sql, sql.cursor()
 
 

@@ -29,15 +29,21 @@ class SmallBackups(WithBucket):
             self.assert_holds(3, f"s3://b/{prefix}")
 
     def test_a_broken_listing_is_no_empty_one(self) -> None:
-        for body, reason in ((element("ListBucketResult", IsTruncated="true"), "do not advance"),
-                             (element("ListBucketResult", IsTruncated="true", NextContinuationToken="same"), "do not advance"),
-                             (b"<!doctype html><html>Sign in", "not that of S3")):
+        for body, reason in (
+            (element("ListBucketResult", IsTruncated="true"), "do not advance"),
+            (element("ListBucketResult", IsTruncated="true", NextContinuationToken="same"), "do not advance"),
+            (b"<!doctype html><html>Sign in", "not that of S3"),
+        ):
             self.bucket.fault = lambda _, body=body: Reply(body=body)  # type: ignore[misc]
             self.refused(reason, "list")
 
     def test_throttled_and_cut_responses_are_repeated(self) -> None:
         self.backup()
-        replies = [error(503, "SlowDown"), Reply(429, headers={"Retry-After": "1"}), Reply(body=b"<ListBucketResult>", has_length=False)]
+        replies = [
+            error(503, "SlowDown"),
+            Reply(429, headers={"Retry-After": "1"}),
+            Reply(body=b"<ListBucketResult>", has_length=False),
+        ]
         self.bucket.fault = lambda _: replies.pop() if replies else None
         self.assert_holds(1)
 
@@ -48,7 +54,9 @@ class SmallBackups(WithBucket):
         self.assert_holds(1)
 
     def test_redirects_are_followed_but_not_forever(self) -> None:
-        front = self.enterContext(Server(lambda request: Reply(307, headers={"Location": self.server.url + request.target})))
+        front = self.enterContext(
+            Server(lambda request: Reply(307, headers={"Location": self.server.url + request.target}))
+        )
         os.environ["AWS_ENDPOINT_URL"] = front.url
         self.backup()
         front.respond = lambda _: error(301, "PermanentRedirect", Endpoint=self.server.url.removeprefix("http://"))
@@ -58,8 +66,13 @@ class SmallBackups(WithBucket):
 
     def test_https_is_verified_and_never_left(self) -> None:
         key, certificate = self.cluster.directory / "s3.key", self.cluster.directory / "s3.crt"
-        run(*"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=s3 -addext subjectAltName=IP:127.0.0.1".split(),
-            "-keyout", key, "-out", certificate)
+        run(
+            *"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=s3 -addext subjectAltName=IP:127.0.0.1".split(),
+            "-keyout",
+            key,
+            "-out",
+            certificate,
+        )
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         tls.load_cert_chain(certificate, key)
         secure = self.enterContext(Server(self.bucket, tls))
@@ -92,13 +105,17 @@ class SmallBackups(WithBucket):
                 return error(403, "AccessDenied") if request.reads and "unreadable" in request.key else None
             body, change = request.body, request.key.partition("/")[0]
             if change != "lost":
-                self.bucket.objects[request.key] = {"longer": body + b"x", "flipped": b"x" + body[1:]}.get(change, body[:-1])
+                self.bucket.objects[request.key] = {"longer": body + b"x", "flipped": b"x" + body[1:]}.get(
+                    change, body[:-1]
+                )
             return Reply(headers={"ETag": etag(self.bucket.objects[request.key] if change == "flipped" else body)})
 
         self.bucket.fault = store_wrongly
         self.cluster.run("put", "longer-than-the-tail", random.Random(1).randbytes(4000).hex(), "--timeout=60")
         for prefix in "lost", "shorter", "longer", "flipped", "shorter-unreadable":
-            self.refused("does not have it" if prefix == "lost" else "has stored other bytes", target=f"s3://b/{prefix}")
+            self.refused(
+                "does not have it" if prefix == "lost" else "has stored other bytes", target=f"s3://b/{prefix}"
+            )
             self.assertEqual(self.bucket.objects, {})
 
     def test_write_only_credentials_rely_on_the_etag(self) -> None:
@@ -132,7 +149,10 @@ class MultipartBackups(WithBucket):
     @classmethod
     def setUpClass(cls) -> None:
         super().setUpClass()
-        rows = [{"key": str(i), "value_base64": base64.b64encode(random.Random(i).randbytes(1 << 17)).decode()} for i in range(66)]
+        rows = [
+            {"key": str(i), "value_base64": base64.b64encode(random.Random(i).randbytes(1 << 17)).decode()}
+            for i in range(66)
+        ]
         cls.cluster.run("import", "-", "--timeout=60", input="\n".join(map(json.dumps, rows)))
 
     def test_a_completion_is_repeated_until_the_object_exists(self) -> None:
@@ -150,15 +170,22 @@ class MultipartBackups(WithBucket):
         self.assert_holds(1)
 
     def test_a_failed_completion_leaves_nothing(self) -> None:
-        replies = [error(404, "NoSuchUpload"), error(200, "InvalidPart"), Reply(body=element("CompleteMultipartUploadResult", ETag="1"))]
+        replies = [
+            error(404, "NoSuchUpload"),
+            error(200, "InvalidPart"),
+            Reply(body=element("CompleteMultipartUploadResult", ETag="1")),
+        ]
         self.bucket.fault = lambda request: replies.pop(0) if request.completes else None
         for reason in "NoSuchUpload", "InvalidPart", "does not have it":
             self.refused(reason)
             self.assertEqual((self.bucket.objects, self.bucket.uploads), ({}, {}))
 
     def test_a_policy_gets_its_headers_on_new_objects_only(self) -> None:
-        demanded = {"x-amz-server-side-encryption": "aws:kms", "x-amz-server-side-encryption-aws-kms-key-id": "alias/a",
-                    "x-amz-acl": "bucket-owner-full-control"}
+        demanded = {
+            "x-amz-server-side-encryption": "aws:kms",
+            "x-amz-server-side-encryption-aws-kms-key-id": "alias/a",
+            "x-amz-acl": "bucket-owner-full-control",
+        }
 
         def respond(request: Request) -> Reply | None:
             creates = request.method != "GET" and "uploadId" not in request.query
@@ -173,8 +200,9 @@ class MultipartBackups(WithBucket):
 
     def test_a_download_continues_where_it_was_dropped(self) -> None:
         self.backup()
-        self.bucket.fault = lambda request: dataclasses.replace(self.bucket.serve(request), cut_at=300_001,
-                                                                has_length=len(self.server.seen) % 2 == 0)
+        self.bucket.fault = lambda request: dataclasses.replace(
+            self.bucket.serve(request), cut_at=300_001, has_length=len(self.server.seen) % 2 == 0
+        )
         self.assert_holds(1)
 
     def test_a_server_may_ignore_ranges(self) -> None:

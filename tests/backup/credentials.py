@@ -36,13 +36,25 @@ class Credentials(WithBucket):
         self.issued += 1
         key_id, secret, token = (f"{name}{self.issued}" for name in ("id", "secret/", "secret+session="))
         self.bucket.credentials[key_id] = secret, token
-        return {"AccessKeyId": key_id, "SecretAccessKey": secret, token_name: token, "Expiration": iso_date(self.life_s)}
+        return {
+            "AccessKeyId": key_id,
+            "SecretAccessKey": secret,
+            token_name: token,
+            "Expiration": iso_date(self.life_s),
+        }
 
     def sts(self, request: Request) -> Reply:
         form = dict(parse_qsl(request.body.decode()))
-        if form != {"Action": "AssumeRoleWithWebIdentity", "Version": "2011-06-15", "RoleArn": ROLE, "RoleSessionName": "kahuna",
-                    "WebIdentityToken": self.token}:
-            return Reply(400, element("ErrorResponse", error(400, "InvalidIdentityToken", Message=(form, request.body)).body))
+        if form != {
+            "Action": "AssumeRoleWithWebIdentity",
+            "Version": "2011-06-15",
+            "RoleArn": ROLE,
+            "RoleSessionName": "kahuna",
+            "WebIdentityToken": self.token,
+        }:
+            return Reply(
+                400, element("ErrorResponse", error(400, "InvalidIdentityToken", Message=(form, request.body)).body)
+            )
         result = element("AssumeRoleWithWebIdentityResult", element("Credentials", **self.issue("SessionToken")))
         return Reply(body=element("AssumeRoleWithWebIdentityResponse", result))
 
@@ -51,7 +63,10 @@ class Credentials(WithBucket):
         return Reply(body=json.dumps(self.issue()).encode()) if is_allowed else Reply(401)
 
     def metadata(self, request: Request) -> Reply:
-        if (request.method, request.path) == ("PUT", "/latest/api/token") and "x-aws-ec2-metadata-token-ttl-seconds" in request.headers:
+        if (request.method, request.path) == (
+            "PUT",
+            "/latest/api/token",
+        ) and "x-aws-ec2-metadata-token-ttl-seconds" in request.headers:
             return Reply(body=self.token.encode())
         if request.headers.get("x-aws-ec2-metadata-token") != self.token:
             return Reply(401)
@@ -65,7 +80,10 @@ class Credentials(WithBucket):
 
     def use_container(self) -> None:
         self.issuer.respond = self.container
-        os.environ.update(AWS_CONTAINER_CREDENTIALS_FULL_URI=self.issuer.url + "/v1?id=1", AWS_CONTAINER_AUTHORIZATION_TOKEN=self.token)
+        os.environ.update(
+            AWS_CONTAINER_CREDENTIALS_FULL_URI=self.issuer.url + "/v1?id=1",
+            AWS_CONTAINER_AUTHORIZATION_TOKEN=self.token,
+        )
 
     def revoke_after_first_put(self, request: Request) -> None:
         if request.method == "PUT" and self.issued == 1:

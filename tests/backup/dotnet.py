@@ -29,14 +29,20 @@ class MockSource(http.server.HTTPServer):
         if route == "/v1/sequences/get":
             return {"type": 5} if self.requests % 2 else {"type": 0, "sequence": self.sequences[request["name"]]}
         keys = [SEQUENCES + name for name in self.sequences if request["prefix"] == SEQUENCES]
-        return {"type": 101} if self.requests % 2 else {"type": 3, "items": [{"key": key} for key in keys], "hasMore": False}
+        return (
+            {"type": 101}
+            if self.requests % 2
+            else {"type": 3, "items": [{"key": key} for key in keys], "hasMore": False}
+        )
 
 
 class MockHandler(http.server.BaseHTTPRequestHandler):
     server: MockSource
 
     def do_POST(self) -> None:
-        body = json.dumps(self.server.answer(self.path, json.loads(self.rfile.read(int(self.headers["content-length"]))))).encode()
+        body = json.dumps(
+            self.server.answer(self.path, json.loads(self.rfile.read(int(self.headers["content-length"]))))
+        ).encode()
         self.send_response(200)
         self.send_header("content-length", str(len(body)))
         self.end_headers()
@@ -67,13 +73,17 @@ class Dotnet(unittest.TestCase):
         self.assertAlmostEqual(self.new.json("get", "sessions/a")["ttl_ms"], 3_600_000, delta=300_000)
 
     def test_sequences_go_on_and_never_go_back(self) -> None:
-        sequences = {"orders": {"currentValue": 40, "initialValue": 0, "increment": 5, "maxValue": None},
-                     "full": {"currentValue": 9, "initialValue": 0, "increment": 1, "maxValue": 9}}
+        sequences = {
+            "orders": {"currentValue": 40, "initialValue": 0, "increment": 5, "maxValue": None},
+            "full": {"currentValue": 9, "initialValue": 0, "increment": 1, "maxValue": 9},
+        }
         source = self.enterContext(MockSource(sequences))
         threading.Thread(target=source.serve_forever, daemon=True).start()
         self.addCleanup(source.shutdown)
         for number in "45", "50":
-            self.assertIn("2 sequences", self.new.run("import", f"http://127.0.0.1:{source.server_port}", "--sequences").stdout)
+            self.assertIn(
+                "2 sequences", self.new.run("import", f"http://127.0.0.1:{source.server_port}", "--sequences").stdout
+            )
             self.assertEqual(self.new.run("seq", "next", "orders").stdout.strip(), number)
             self.assertNotEqual(self.new.run("seq", "next", "full", check=False).returncode, 0)
 

@@ -14,7 +14,10 @@ import unittest
 from collections.abc import Iterator
 from typing import Any
 
-sys.path += [str(pathlib.Path(__file__).resolve().parents[1]), str(pathlib.Path(__file__).resolve().parents[1] / "gateway")]
+sys.path += [
+    str(pathlib.Path(__file__).resolve().parents[1]),
+    str(pathlib.Path(__file__).resolve().parents[1] / "gateway"),
+]
 from harness import Cluster, Process, reserve_port, run, until
 from harness.redis_server import redis_server
 from harness.resp import Client, ErrorReply
@@ -38,7 +41,9 @@ class Follow(unittest.TestCase):
             self.redis(*command)
 
     def follow(self, *flags: object) -> Process:
-        importer = self.enterContext(Process(*self.cluster.command("import", "--follow", self.url, *flags), name="importer"))
+        importer = self.enterContext(
+            Process(*self.cluster.command("import", "--follow", self.url, *flags), name="importer")
+        )
         importer.await_log("following:")
         return importer
 
@@ -62,7 +67,9 @@ class Follow(unittest.TestCase):
         def write() -> None:
             with Client(self.port) as client:
                 while not stop.wait(0.002):
-                    for command in commands_in("MULTI; INCR sent; DECR owed; RPUSH log x; EXEC; XADD events MAXLEN ~ 50 * a 1"):
+                    for command in commands_in(
+                        "MULTI; INCR sent; DECR owed; RPUSH log x; EXEC; XADD events MAXLEN ~ 50 * a 1"
+                    ):
                         client(*command)
 
         writer = threading.Thread(target=write)
@@ -180,8 +187,17 @@ class Follow(unittest.TestCase):
 
     def test_verify_names_each_kind_of_difference(self) -> None:
         self.follow()
-        changes = {"list": "LSET list 1 z", "set": "SREM set a", "hash": "HSET hash a 2", "zset": "ZINCRBY zset 1 a", "word": "DEL word",
-                   "stream": "XACK stream g 1-5", "byte": "EXPIRE byte 1000", "short": "SET short 300", "packed": "APPEND packed z"}
+        changes = {
+            "list": "LSET list 1 z",
+            "set": "SREM set a",
+            "hash": "HSET hash a 2",
+            "zset": "ZINCRBY zset 1 a",
+            "word": "DEL word",
+            "stream": "XACK stream g 1-5",
+            "byte": "EXPIRE byte 1000",
+            "short": "SET short 300",
+            "packed": "APPEND packed z",
+        }
         for command in changes.values():
             self.node(*command.split())
         found = self.kahuna_import("--verify", status=1)
@@ -244,13 +260,41 @@ class Follow(unittest.TestCase):
 
     def test_tls_and_a_password(self) -> None:
         folder, port = self.cluster.directory, reserve_port()
-        run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-subj", "/CN=redis",
-            "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", folder / "key", "-out", folder / "pem")
-        for name, value in {"cert-file": folder / "pem", "key-file": folder / "key", "ca-cert-file": folder / "pem", "port": port}.items():
+        run(
+            "openssl",
+            "req",
+            "-x509",
+            "-newkey",
+            "ec",
+            "-pkeyopt",
+            "ec_paramgen_curve:P-256",
+            "-noenc",
+            "-subj",
+            "/CN=redis",
+            "-addext",
+            "subjectAltName=IP:127.0.0.1",
+            "-keyout",
+            folder / "key",
+            "-out",
+            folder / "pem",
+        )
+        for name, value in {
+            "cert-file": folder / "pem",
+            "key-file": folder / "key",
+            "ca-cert-file": folder / "pem",
+            "port": port,
+        }.items():
             self.redis("CONFIG", "SET", f"tls-{name}", str(value))
         self.redis("ACL", "SETUSER", "mover", "on", ">p@ss/word", "+psync", "+replconf", "+ping", "+info")
         (folder / "password").write_text("p@ss/word\r\n")
-        tls: list[Any] = ["--source-tls-ca", folder / "pem", "--source-tls-cert", folder / "pem", "--source-tls-key", folder / "key"]
+        tls: list[Any] = [
+            "--source-tls-ca",
+            folder / "pem",
+            "--source-tls-cert",
+            folder / "pem",
+            "--source-tls-key",
+            folder / "key",
+        ]
         self.url = f"rediss://mover:secret@127.0.0.1:{port}"
         self.assertIn("--source-tls-ca", self.kahuna_import("--follow", status=2))
         self.assertNotIn("secret", self.kahuna_import("--follow", *tls, status=6))
@@ -263,8 +307,11 @@ class Follow(unittest.TestCase):
     def test_unusable_sources_say_what_to_do(self) -> None:
         with redis_server("--rename-command", "PSYNC", "", program=SERVER) as (_, managed), socket.socket() as closed:
             closed.bind(("127.0.0.1", 0))
-            for url, status, advice in ((f"redis://127.0.0.1:{managed}", 2, "export an RDB file"), (self.url + "/3", 2, "all databases"),
-                                        (f"redis://127.0.0.1:{closed.getsockname()[1]}", 3, "cannot be reached")):
+            for url, status, advice in (
+                (f"redis://127.0.0.1:{managed}", 2, "export an RDB file"),
+                (self.url + "/3", 2, "all databases"),
+                (f"redis://127.0.0.1:{closed.getsockname()[1]}", 3, "cannot be reached"),
+            ):
                 self.url = url
                 self.assertIn(advice, self.kahuna_import("--follow", status=status))
         self.assertIn("--follow' first", self.kahuna_import("--cut-over", status=2))

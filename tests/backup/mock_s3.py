@@ -90,7 +90,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         for header in (reply.headers | ({"Content-Length": str(len(reply.body))} if reply.has_length else {})).items():
             self.send_header(*header)
         self.end_headers()
-        self.wfile.write(reply.body[:reply.cut_at])
+        self.wfile.write(reply.body[: reply.cut_at])
         self.close_connection = reply.cut_at is not None or not reply.has_length
 
     do_GET = do_PUT = do_POST = do_DELETE = serve
@@ -115,7 +115,9 @@ class Bucket:
 
     def authenticate(self, request: Request) -> Reply | None:
         headers = request.headers
-        key_id, scope, names, signature = re.findall("Credential=(.*?)/(.*), SignedHeaders=(.*), Signature=(.*)", headers["authorization"])[0]
+        key_id, scope, names, signature = re.findall(
+            "Credential=(.*?)/(.*), SignedHeaders=(.*), Signature=(.*)", headers["authorization"]
+        )[0]
         secret, token = self.credentials.get(key_id, ("", None))
         if token != headers.get("x-amz-security-token", ""):
             return error(400, "ExpiredToken", Message=headers.get("x-amz-security-token"))
@@ -125,16 +127,30 @@ class Bucket:
             return error(403, "RequestTimeTooSkewed", ServerTime=iso_date(self.ahead_s))
         signed = sorted({"host", *names.split(";"), *(name for name in headers if name.startswith("x-amz-"))})
         query = "&".join(f"{name}={quote(value, safe='')}" for name, value in sorted(request.query.items()))
-        canonical = "\n".join([request.method, quote(request.path), query, *(f"{name}:{headers[name]}" for name in signed), "",
-                               names, hashlib.sha256(request.body).hexdigest()])
-        text = "\n".join(["AWS4-HMAC-SHA256", headers["x-amz-date"], scope, hashlib.sha256(canonical.encode()).hexdigest()])
+        canonical = "\n".join(
+            [
+                request.method,
+                quote(request.path),
+                query,
+                *(f"{name}:{headers[name]}" for name in signed),
+                "",
+                names,
+                hashlib.sha256(request.body).hexdigest(),
+            ]
+        )
+        text = "\n".join(
+            ["AWS4-HMAC-SHA256", headers["x-amz-date"], scope, hashlib.sha256(canonical.encode()).hexdigest()]
+        )
         digest = f"AWS4{secret}".encode()
         for step in *scope.split("/"), text:
             digest = hmac.digest(digest, step.encode(), "sha256")
         return None if digest.hex() == signature else error(403, "SignatureDoesNotMatch")
 
     def serve(self, request: Request) -> Reply:
-        if request.method == "PUT" and base64.b64decode(request.headers.get("content-md5", "")) != hashlib.md5(request.body).digest():
+        if (
+            request.method == "PUT"
+            and base64.b64decode(request.headers.get("content-md5", "")) != hashlib.md5(request.body).digest()
+        ):
             return error(400, "InvalidDigest")
         if not request.key:
             return self.list_uploads(request.query) if "uploads" in request.query else self.list_objects(request.query)
@@ -146,29 +162,46 @@ class Bucket:
         if request.method == "DELETE":
             self.objects.pop(request.key, None)
             return Reply(204)
-        return self.read(self.objects[request.key], request.headers["range"]) if request.key in self.objects else error(404, "NoSuchKey")
+        return (
+            self.read(self.objects[request.key], request.headers["range"])
+            if request.key in self.objects
+            else error(404, "NoSuchKey")
+        )
 
     def read(self, whole: bytes, wanted: str) -> Reply:
         first, last = wanted.removeprefix("bytes=").split("-")
         span = range(len(whole))[slice(int(first), int(last) + 1) if first else slice(-int(last), None)]
         if not span:
             return error(416, "InvalidRange")
-        return Reply(206, whole[span.start:span.stop], {"Content-Range": f"bytes {span[0]}-{span[-1]}/{len(whole)}"})
+        return Reply(206, whole[span.start : span.stop], {"Content-Range": f"bytes {span[0]}-{span[-1]}/{len(whole)}"})
 
     def list_objects(self, query: dict[str, str]) -> Reply:
         keys = sorted(key for key in self.objects if key.startswith(query["prefix"]))
         first = int(query.get("continuation-token", "0").removesuffix("+/&="))
         end = first + self.page_size
         rows = [element("Contents", Key=quote_plus(key), Size=len(self.objects[key])) for key in keys[first:end]]
-        return Reply(body=element("ListBucketResult", *rows, EncodingType="url", IsTruncated=str(end < len(keys)).lower(),
-                                  NextContinuationToken=f"{end}+/&="))
+        return Reply(
+            body=element(
+                "ListBucketResult",
+                *rows,
+                EncodingType="url",
+                IsTruncated=str(end < len(keys)).lower(),
+                NextContinuationToken=f"{end}+/&=",
+            )
+        )
 
     def list_uploads(self, query: dict[str, str]) -> Reply:
         ids = sorted(each for each in self.uploads if each > query.get("upload-id-marker", ""))
-        page = ids[:self.page_size]
+        page = ids[: self.page_size]
         rows = [element("Upload", Key=self.uploads[each][0], UploadId=each) for each in page]
-        return Reply(body=element("ListMultipartUploadsResult", *rows, IsTruncated=str(page != ids).lower(),
-                                  NextUploadIdMarker=max(page, default="")))
+        return Reply(
+            body=element(
+                "ListMultipartUploadsResult",
+                *rows,
+                IsTruncated=str(page != ids).lower(),
+                NextUploadIdMarker=max(page, default=""),
+            )
+        )
 
     def multipart(self, request: Request) -> Reply:
         upload_id = request.query.get("uploadId", f"+/={request.key}")
@@ -184,5 +217,7 @@ class Bucket:
         del self.uploads[upload_id]
         if request.method == "DELETE":
             return Reply(204)
-        self.objects[request.key] = b"".join(parts[each.findtext("ETag", "")] for each in ElementTree.fromstring(request.body))
+        self.objects[request.key] = b"".join(
+            parts[each.findtext("ETag", "")] for each in ElementTree.fromstring(request.body)
+        )
         return Reply(body=b"  \n" + element("CompleteMultipartUploadResult", ETag='"0-2"'))

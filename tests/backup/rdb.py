@@ -64,8 +64,10 @@ def content(client: Client, key: bytes) -> Any:
             return pairs(client("HGETALL", key))
         case "zset":
             return [(name, float(score)) for name, score in pairs(client("ZRANGE", key, 0, -1, "WITHSCORES")).items()]
-    groups = [(group[:8], [(each[:2], each[3]) for each in client("XPENDING", key, group[1], "-", "+", 9999)])
-              for group in client("XINFO", "GROUPS", key)]
+    groups = [
+        (group[:8], [(each[:2], each[3]) for each in client("XPENDING", key, group[1], "-", "+", 9999)])
+        for group in client("XINFO", "GROUPS", key)
+    ]
     return client("XRANGE", key, "-", "+"), pairs(client("XINFO", "STREAM", key))[b"last-generated-id"], groups
 
 
@@ -73,8 +75,11 @@ def state(client: Client) -> dict[tuple[int, bytes], Any]:
     found = {}
     for database in 15, 0:
         client("SELECT", database)
-        found |= {(database, key): (content(client, key), client("TTL", key) > 0)
-                  for key in client("KEYS", "*") if not key.startswith(b"new-")}
+        found |= {
+            (database, key): (content(client, key), client("TTL", key) > 0)
+            for key in client("KEYS", "*")
+            if not key.startswith(b"new-")
+        }
     return found
 
 
@@ -100,8 +105,12 @@ class Rdb(unittest.TestCase):
 
     def load(self, file: pathlib.Path | bytes, *flags: str, status: int = 0) -> str:
         path, piped = ("-", file) if isinstance(file, bytes) else (str(file), b"")
-        done = subprocess.run([PROGRAM, "import", path, *flags, "--timeout=60", "--endpoints", self.cluster.endpoints()],
-                              input=piped, capture_output=True, check=False)
+        done = subprocess.run(
+            [PROGRAM, "import", path, *flags, "--timeout=60", "--endpoints", self.cluster.endpoints()],
+            input=piped,
+            capture_output=True,
+            check=False,
+        )
         self.assertEqual(done.returncode, status, done.stderr)
         return (done.stdout + done.stderr).decode()
 
@@ -119,7 +128,12 @@ class Rdb(unittest.TestCase):
     def test_files_of_other_versions(self) -> None:
         if name := os.environ.get("RECORD"):
             self.record(name)
-        left_out = {"redis-6.2": set(), "redis-7.2": set(), "redis-8.8": {"new-vectors", "new-array"}, "valkey-9.1": set()}
+        left_out = {
+            "redis-6.2": set(),
+            "redis-7.2": set(),
+            "redis-8.8": {"new-vectors", "new-array"},
+            "valkey-9.1": set(),
+        }
         for name, keys in left_out.items():
             with self.subTest(name):
                 self.node("FLUSHALL")
@@ -130,7 +144,9 @@ class Rdb(unittest.TestCase):
                 self.assertAlmostEqual(self.node("PEXPIRETIME", "text"), FAR_MS, delta=600_000)
                 self.assertEqual(self.node("XAUTOCLAIM", "new-stream", "g", "bob", 0, 0, "JUSTID")[1], [b"1-1"])
                 has_fields = name in ("redis-8.8", "valkey-9.1")
-                self.assertEqual(self.node("HPEXPIRETIME", "new-hash", "FIELDS", 1, "a"), [FAR_MS if has_fields else -2])
+                self.assertEqual(
+                    self.node("HPEXPIRETIME", "new-hash", "FIELDS", 1, "a"), [FAR_MS if has_fields else -2]
+                )
                 self.load(CORPUS / f"{name}.rdb", "--persist-fields", status=1 if keys else 0)
                 self.assertEqual(self.node("HGET", "new-wide-hash", "a"), LONG.encode() if has_fields else None)
                 self.assertEqual(self.node("HTTL", "new-hash", "FIELDS", 1, "a"), [-1 if has_fields else -2])
@@ -138,8 +154,12 @@ class Rdb(unittest.TestCase):
     def test_large_values_through_a_pipe(self) -> None:
         self.redis("SET", "large", os.urandom(4096) * 4096)
         self.redis("HSET", "hash", "large", b"v" * (2 * MIB))
-        self.redis("EVAL", """for i = 1, 20000 do
-            redis.call('zadd', 'zset', i % 77, i) redis.call('xadd', 'stream', '*', 'n', i) redis.call('rpush', 'l' .. i % 100, i) end""", 0)
+        self.redis(
+            "EVAL",
+            """for i = 1, 20000 do
+            redis.call('zadd', 'zset', i % 77, i) redis.call('xadd', 'stream', '*', 'n', i) redis.call('rpush', 'l' .. i % 100, i) end""",
+            0,
+        )
         self.load(gzip.compress(self.save().read_bytes(), 1))
         self.expect_same_data()
         self.node("MSET", "zset", "mine", "l1", "mine")
@@ -161,7 +181,13 @@ class Rdb(unittest.TestCase):
 
     def test_damage_and_a_dry_run_write_nothing(self) -> None:
         file = self.save().read_bytes()
-        for damaged in file[:-1], file[:300], file.replace(b"aloha", b"Aloha"), gzip.compress(file)[:-1], file + b"*1\r\n":
+        for damaged in (
+            file[:-1],
+            file[:300],
+            file.replace(b"aloha", b"Aloha"),
+            gzip.compress(file)[:-1],
+            file + b"*1\r\n",
+        ):
             self.assertIn("nothing was imported", self.load(damaged, status=2))
         self.load(file, "--keyspace=k", status=2)
         lines = self.load(file, "--dry-run")
@@ -179,8 +205,18 @@ class Rdb(unittest.TestCase):
             self.assertIn("unpack it first", self.load(packed, status=2))
 
     def append_only(self, has_preamble: str = "yes") -> pathlib.Path:
-        self.redis("CONFIG", "SET", "aof-use-rdb-preamble", has_preamble, "appendonly", "yes", "appendfsync", "always",
-                   "aof-timestamp-enabled", "yes")
+        self.redis(
+            "CONFIG",
+            "SET",
+            "aof-use-rdb-preamble",
+            has_preamble,
+            "appendonly",
+            "yes",
+            "appendfsync",
+            "always",
+            "aof-timestamp-enabled",
+            "yes",
+        )
         until("the rewrite ends", lambda: b"aof_rewrite_in_progress:0\r\naof_rewrite_scheduled:0" in self.redis("INFO"))
         return self.save().parent
 
@@ -188,7 +224,12 @@ class Rdb(unittest.TestCase):
         base, changes, manifest = sorted(self.append_only().glob("appendonlydir/*"))
         refusals = [self.load(path, status=2) for path in (base, changes)]
         self.redis("SET", "later", 1)
-        for piped in gzip.compress(base.read_bytes()), changes.read_bytes(), b"*1\r\n$5\r\nMULTI\r\n", manifest.read_bytes():
+        for piped in (
+            gzip.compress(base.read_bytes()),
+            changes.read_bytes(),
+            b"*1\r\n$5\r\nMULTI\r\n",
+            manifest.read_bytes(),
+        ):
             refusals.append(self.load(piped, status=2))
         for refusal in refusals:
             self.assertRegex(refusal, "append-only.*name the directory")
@@ -196,13 +237,17 @@ class Rdb(unittest.TestCase):
 
     def test_append_only_files_are_replayed(self) -> None:
         folder = self.append_only()
-        for command in commands_in("SET renewed 1 PX 300; PEXPIRE renewed 900000; SET ended 1 PX 1; MULTI; INCR byte; DEL set; EXEC"):
+        for command in commands_in(
+            "SET renewed 1 PX 300; PEXPIRE renewed 900000; SET ended 1 PX 1; MULTI; INCR byte; DEL set; EXEC"
+        ):
             self.redis(*command)
         time.sleep(0.4)
         base, changes, manifest = sorted(folder.glob("appendonlydir/*"))
         single = folder / "single/appendonly.aof"
         single.parent.mkdir()
-        single.write_bytes(base.read_bytes() + changes.read_bytes() + b"*1\r\n$5\r\nMULTI\r\n*2\r\n$3\r\nDEL\r\n$4\r\nlist\r\n*1\r")
+        single.write_bytes(
+            base.read_bytes() + changes.read_bytes() + b"*1\r\n$5\r\nMULTI\r\n*2\r\n$3\r\nDEL\r\n$4\r\nlist\r\n*1\r"
+        )
         for path in folder, base.parent, manifest, single:
             self.node("FLUSHALL")
             self.assertEqual("is dropped" in self.load(path), path == single)
@@ -224,11 +269,17 @@ class Rdb(unittest.TestCase):
         self.load(file + bytes(-len(file) % 512 + 512))
         self.expect_same_data()
         for opcode in b"\x6b\x40\x50", b"\x79\x5d\xcd":
-            self.assertIn('"key":"k"', self.load(b"REDIS0012\xfe\x00" + opcode + b"\x00\x01k\x01v\xff" + bytes(8), "--dry-run"))
+            self.assertIn(
+                '"key":"k"', self.load(b"REDIS0012\xfe\x00" + opcode + b"\x00\x01k\x01v\xff" + bytes(8), "--dry-run")
+            )
 
     def test_redis_loads_an_export(self) -> None:
-        self.redis("EVAL", """for i = 1, 3000 do redis.call('zadd', 'zset', i % 77, i) redis.call('set', i, i) redis.call('pfadd', 'log', i)
-            redis.call('xadd', 'stream', '*', 'n', i) end redis.call('setrange', 'large', 3000000, 'x')""", 0)
+        self.redis(
+            "EVAL",
+            """for i = 1, 3000 do redis.call('zadd', 'zset', i % 77, i) redis.call('set', i, i) redis.call('pfadd', 'log', i)
+            redis.call('xadd', 'stream', '*', 'n', i) end redis.call('setrange', 'large', 3000000, 'x')""",
+            0,
+        )
         self.load(self.save())
         self.assertIn(" 0 different", self.load(self.save(), "--verify"))
         self.node("HPEXPIREAT", "hash", FAR_MS, "FIELDS", 1, "a")
@@ -236,9 +287,19 @@ class Rdb(unittest.TestCase):
         info = self.redis("INFO", "server")
         keeps_fields = b"valkey_version:9" in info or b"redis_version:8" in info
         file = self.cluster.directory / "back.rdb"
-        file.write_bytes(self.cluster.run("export", "--format", "valkey" if b"valkey_version:9" in info else "rdb",
-                                          *([] if keeps_fields else ["--persist-fields"]), input=b"").stdout)
-        with (redis_server("--dir", file.parent, "--dbfilename", file.name, program=SERVER) as (_, port), Client(port) as loaded):
+        file.write_bytes(
+            self.cluster.run(
+                "export",
+                "--format",
+                "valkey" if b"valkey_version:9" in info else "rdb",
+                *([] if keeps_fields else ["--persist-fields"]),
+                input=b"",
+            ).stdout
+        )
+        with (
+            redis_server("--dir", file.parent, "--dbfilename", file.name, program=SERVER) as (_, port),
+            Client(port) as loaded,
+        ):
             until("Redis has loaded the file", lambda: loaded.record("PING") == "+PONG")
             self.assertEqual(state(loaded), state(self.redis))
             if keeps_fields:
@@ -249,16 +310,23 @@ class Rdb(unittest.TestCase):
         self.node("HSETEX", "h", "PX", 1, "FIELDS", 1, "gone", 1)
         time.sleep(0.1)
         dump = self.node("DUMP", "h")
-        files = [self.cluster.run("export", "--format", name, input=b"").stdout for name in ("jsonl", "csv", "rdb", "valkey")]
+        files = [
+            self.cluster.run("export", "--format", name, input=b"").stdout for name in ("jsonl", "csv", "rdb", "valkey")
+        ]
         for file in [*files, None]:
             self.node("DEL", "h")
             self.load(file) if file else self.node("RESTORE", "h", 0, dump)
-            self.assertEqual((self.node("HPEXPIRETIME", "h", "FIELDS", 3, "a", "b", "gone"), self.node("TTL", "h")), ([FAR_MS, FAR_MS, -2], -1))
+            self.assertEqual(
+                (self.node("HPEXPIRETIME", "h", "FIELDS", 3, "a", "b", "gone"), self.node("TTL", "h")),
+                ([FAR_MS, FAR_MS, -2], -1),
+            )
 
     def test_get_warns_of_a_header(self) -> None:
         for size in 1, 2 * MIB:
             self.node("SET", "text", b"v" * size)
-            done = subprocess.run([PROGRAM, "get", "text", "--endpoints", self.cluster.endpoints()], capture_output=True, check=True)
+            done = subprocess.run(
+                [PROGRAM, "get", "text", "--endpoints", self.cluster.endpoints()], capture_output=True, check=True
+            )
             self.assertEqual(b"only the header" in done.stderr, size > MIB)
 
     def test_dumps_go_both_ways(self) -> None:

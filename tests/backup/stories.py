@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Backups, restores, exports, the doctor and recovery, on real servers.
 
-    stories.py KAHUNA
+stories.py KAHUNA
 """
+
 import concurrent.futures
 import http.client
 import json
@@ -32,7 +33,9 @@ class Nodes:
     """The servers run inside a `with`, and keep their ports and data for the next one."""
 
     def __init__(self, data, count=1, flags=(), login=(), protocols=()):
-        self.cluster = Cluster(PROGRAM, count, protocols=protocols, flags=["--partitions", 4, *flags], directory=f"{data}.logs")
+        self.cluster = Cluster(
+            PROGRAM, count, protocols=protocols, flags=["--partitions", 4, *flags], directory=f"{data}.logs"
+        )
         self.servers = {node.name: node for node in self.cluster.nodes}
         for name, node in self.servers.items():
             node.data = pathlib.Path(data, name if count > 1 else "")
@@ -69,17 +72,26 @@ class Nodes:
 
 def fill(nodes):
     entries = [{"key": f"k{i % 7}/{i}", "value": f"{i} " * 500} for i in range(900)]
-    entries += [{"key": "k-large", "value": "x" * 2**20}, {"key_base64": "awD/", "value_base64": "AP8NCg=="},
-                {"key": "k-odd/quotes", "value": '"a",\n;😀'}, {"key": "k-odd/formula", "value": "=1+1"},
-                {"key": "k-odd/empty", "value": ""}]
-    assert nodes.json("import", "-", feed="\r\n".join(map(json.dumps, entries)).encode("utf-8-sig"))["written"] == len(entries)
+    entries += [
+        {"key": "k-large", "value": "x" * 2**20},
+        {"key_base64": "awD/", "value_base64": "AP8NCg=="},
+        {"key": "k-odd/quotes", "value": '"a",\n;😀'},
+        {"key": "k-odd/formula", "value": "=1+1"},
+        {"key": "k-odd/empty", "value": ""},
+    ]
+    assert nodes.json("import", "-", feed="\r\n".join(map(json.dumps, entries)).encode("utf-8-sig"))["written"] == len(
+        entries
+    )
     assert sorted(map(json.loads, nodes("export").splitlines()), key=str) == sorted(entries, key=str)
 
 
 def exports(nodes):
     table = nodes("export", "--format", "csv")
     assert b"=1+1" not in table and run("import", "-", "--dry-run", feed=table) == nodes("export")
-    assert nodes.json("import", "-", "--nx", feed="Value;Key\r\nnew;k0/0".encode("utf-16")) == {"written": 0, "skipped": 1}
+    assert nodes.json("import", "-", "--nx", feed="Value;Key\r\nnew;k0/0".encode("utf-16")) == {
+        "written": 0,
+        "skipped": 1,
+    }
     for wrong in (b'b,"2', b"b,2,3,4", b"a,2", b"b,2,1.5", b"__kahuna:users,2", b"b"):
         assert b"line 3" in nodes("import", "-", feed=b"key,value,ttl_ms\na,1\n" + wrong, status=2)
     nodes("get", "a", status=1)
@@ -158,7 +170,9 @@ def restores(old):
 
 def damage(old):
     whole = old("backup", "-")
-    flipped = [whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1:] for at in (3, 9, 50, 113, len(whole) // 2, len(whole) - 1)]
+    flipped = [
+        whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1 :] for at in (3, 9, 50, 113, len(whole) // 2, len(whole) - 1)
+    ]
     for wrong in (b"", whole[:-96], whole[:-1], whole + b"x", *flipped):
         run("backup", "check", "-", feed=wrong, status=1)
     new = Nodes("streamed")
@@ -198,7 +212,12 @@ def crash_in_transactions():
         try:
             for writer in range(4):
                 script = pathlib.Path(f"script-{writer}")
-                script.write_text("".join(f"begin {' '.join(f'set `k{j}/{writer}` {i}' for j in range(6))} commit end\n" for i in range(3000)))
+                script.write_text(
+                    "".join(
+                        f"begin {' '.join(f'set `k{j}/{writer}` {i}' for j in range(6))} commit end\n"
+                        for i in range(3000)
+                    )
+                )
                 with script.open() as lines:
                     shells.append(spawn([PROGRAM, "shell", *old.connect], stdin=lines, stdout=subprocess.DEVNULL))
             until("every writer has committed", lambda: len(old("list").split()) == 24)
@@ -221,6 +240,7 @@ def loss():
 
         def hosted():
             return next(node["status"]["partitions"] for node in old.json("status") if node["status"]["name"] == "n1")
+
         until("the partition leaves n1", lambda: all(each["id"] != 2 for each in hosted()))
         old.servers["n1"].stop()
     new = Nodes("rest")
@@ -232,6 +252,7 @@ def loss():
 
 def nothing_repeats():
     """One backup is restored twice, and the result is recovered."""
+
     def tokens(nodes, other="unknown"):
         taken = []
         for name, kind in (("known", []), (other, []), ("known", ["--ephemeral"])):
@@ -264,19 +285,30 @@ def nothing_repeats():
         taken = rise(new, taken)
         assert int(new("seq", "next", "invoices")) == number + 5000
     new = Nodes("fourth")
-    assert json.loads(run("recover", "--new-cluster", "third", *new.target, "--json"))["repeating_sequences"] == ["invoices"]
+    assert json.loads(run("recover", "--new-cluster", "third", *new.target, "--json"))["repeating_sequences"] == [
+        "invoices"
+    ]
     with new:
         rise(new, taken)
 
 
 def routes():
     pathlib.Path("password").write_text("a long password")
-    nodes = Nodes("frontend", protocols=["http"], flags=["--backup-dir", "served", "--root-password-file", "password"],
-                  login=["--user", "root", "--password-file", "password"])
+    nodes = Nodes(
+        "frontend",
+        protocols=["http"],
+        flags=["--backup-dir", "served", "--root-password-file", "password"],
+        login=["--user", "root", "--password-file", "password"],
+    )
 
     def call(path, body=None, status=200, login="Basic cm9vdDphIGxvbmcgcGFzc3dvcmQ="):
         connection = http.client.HTTPConnection(nodes.cluster.endpoints("http"), timeout=100)
-        connection.request("GET" if body is None else "POST", "/v1/" + path, body and json.dumps(body) or None, {"authorization": login})
+        connection.request(
+            "GET" if body is None else "POST",
+            "/v1/" + path,
+            body and json.dumps(body) or None,
+            {"authorization": login},
+        )
         answer = connection.getresponse()
         assert answer.status == status, (path, answer.status, answer.read())
         return json.load(answer)
@@ -295,7 +327,11 @@ def routes():
         assert chain == call("backups") == call("backups/validate-chain", leaf)
         assert call("backups/incremental", {"parentBackupId": "../x"}, 404)["outcome"] == "ParentMissing"
         pathlib.Path("served/x.backup.partial").write_text("cut")
-        assert [call(f"backups/gc?dryRun={dry}", {})["bytesReclaimed"] for dry in ("true", "false", "true")] == [3, 3, 0]
+        assert [call(f"backups/gc?dryRun={dry}", {})["bytesReclaimed"] for dry in ("true", "false", "true")] == [
+            3,
+            3,
+            0,
+        ]
         call("restore", {**leaf, "targetDir": "../out"}, 403)
         nodes.servers["n1"].data = call("restore", {**leaf, "targetDir": "again"})["targetDir"]
         call("restore", {**leaf, "targetDir": "again"}, 409)

@@ -23,7 +23,14 @@ import kahuna
 class Undo(unittest.TestCase):
     def start(self, size: int = 1) -> None:
         self.cluster = self.enterContext(
-            Cluster(PROGRAM, size, protocols=["redis", "etcd"], flags=["--partitions", 4, "--loops", 2], client_flags=["--timeout=60"]))
+            Cluster(
+                PROGRAM,
+                size,
+                protocols=["redis", "etcd"],
+                flags=["--partitions", 4, "--loops", 2],
+                client_flags=["--timeout=60"],
+            )
+        )
         self.backups = self.enterContext(tempfile.TemporaryDirectory())
 
     def sources(self) -> list[list[str]]:
@@ -36,7 +43,9 @@ class Undo(unittest.TestCase):
 
     def undo(self, *words: object) -> dict[str, int]:
         """The counts above zero."""
-        return {name: count for name, count in self.cluster.json("undo", *words).items() if count and isinstance(count, int)}
+        return {
+            name: count for name, count in self.cluster.json("undo", *words).items() if count and isinstance(count, int)
+        }
 
     def test_a_prefix_comes_back_and_a_watcher_follows(self) -> None:
         self.start()
@@ -50,7 +59,9 @@ class Undo(unittest.TestCase):
             plan = self.cluster.run("undo", "a/", *source, "--dry-run", "--delete-new").stdout.splitlines()
             self.assertCountEqual(plan[:3], ['create "a/gone"', 'replace "a/b/changed"', r'delete "a/new\n"'])
             with kahuna.Client(self.cluster.endpoints(), timeout=60) as db, db.watch("a/", prefix=True) as watch:
-                self.assertEqual(self.undo("a/", *source), {"missing": 1, "changed": 1, "new": 1, "equal": 1, "writes": 2})
+                self.assertEqual(
+                    self.undo("a/", *source), {"missing": 1, "changed": 1, "new": 1, "equal": 1, "writes": 2}
+                )
                 self.assertCountEqual([watch.poll(60).key for _ in range(2)], ["a/gone", "a/b/changed"])
             self.assertEqual(self.undo("a/", *source, "--delete-new"), {"new": 1, "equal": 3, "writes": 1})
             self.assertEqual(self.export("a/"), before)
@@ -91,14 +102,25 @@ class Undo(unittest.TestCase):
         self.start()
 
         def etcdctl(*words: object) -> str:
-            return str(run("etcdctl", "--endpoints", self.cluster.endpoints("etcd"), "--command-timeout=60s", "--dial-timeout=60s", *words).stdout)
+            return str(
+                run(
+                    "etcdctl",
+                    "--endpoints",
+                    self.cluster.endpoints("etcd"),
+                    "--command-timeout=60s",
+                    "--dial-timeout=60s",
+                    *words,
+                ).stdout
+            )
 
         def revision() -> int:
             return int(json.loads(etcdctl("get", "x", "-w", "json"))["header"]["revision"])
 
         lines = "".join(json.dumps({"key": f"/k/{i}", "value": "v" * i}) + "\n" for i in range(300))
         for name in "default", "pg":
-            self.cluster.run("import", "-", "--keyspace", name, input=lines + '{"key":"/k/leased","value":"v","ttl_ms":3600000}')
+            self.cluster.run(
+                "import", "-", "--keyspace", name, input=lines + '{"key":"/k/leased","value":"v","ttl_ms":3600000}'
+            )
         self.cluster.run("keyspace", "alter", "pg", "--port", port := reserve_range(1)[0])
         etcdctl("put", "/k/7", "second")
         before = {name: self.export("--keyspace", name) for name in ("default", "pg")}
@@ -107,16 +129,22 @@ class Undo(unittest.TestCase):
             etcdctl("put", "/k/7", "wrong")
             etcdctl("put", "/k/new", "v")
             etcdctl("compact", revision())
-            self.assertEqual(self.undo("/k/", "--keyspace", "default", "--delete-new", *source),
-                             {"missing": 300, "changed": 1, "new": 1, "writes": 302})
+            self.assertEqual(
+                self.undo("/k/", "--keyspace", "default", "--delete-new", *source),
+                {"missing": 300, "changed": 1, "new": 1, "writes": 302},
+            )
             self.cluster.run("keyspace", "delete", "pg")
-            self.assertEqual(self.undo("--keyspace", "pg", *source), {"missing": 301, "writes": 301, "creates_keyspace": True})
+            self.assertEqual(
+                self.undo("--keyspace", "pg", *source), {"missing": 301, "writes": 301, "creates_keyspace": True}
+            )
             self.assertEqual(self.undo("--keyspace", "pg", *source), {"equal": 301})
             self.assertEqual({name: self.export("--keyspace", name) for name in before}, before)
             self.assertIn(str(port), self.cluster.run("keyspace", "list").stdout)
         self.cluster.run("keyspace", "delete", "pg")
         self.cluster.run("keyspace", "create", "other", "--port", port)
-        self.assertIn(f"{port} belongs to the keyspace 'other'", self.cluster.run("undo", "--keyspace", "pg", *source).stderr)
+        self.assertIn(
+            f"{port} belongs to the keyspace 'other'", self.cluster.run("undo", "--keyspace", "pg", *source).stderr
+        )
 
     def test_bad_input_is_refused_with_its_cause(self) -> None:
         self.start()
@@ -127,10 +155,16 @@ class Undo(unittest.TestCase):
         damaged = bytearray(file.read_bytes())
         damaged[-150] ^= 1
         file.write_bytes(damaged)
-        for words, cause in [(["a/"], "--as-of"), (["--as-of=1s"], "name a prefix"), (["", "--as-of=1s"], "empty"),
-                             (["a/", "--as-of=0s", "--delete-new"], "delete them all"),
-                             (["a/", "--as-of=2200-01-01"], "future"), (["--db=16", "--as-of=1s"], "--db"),
-                             (["--keyspace=none", "--as-of=0s"], "did not exist"), (["a/", "--from", self.backups], file.name)]:
+        for words, cause in [
+            (["a/"], "--as-of"),
+            (["--as-of=1s"], "name a prefix"),
+            (["", "--as-of=1s"], "empty"),
+            (["a/", "--as-of=0s", "--delete-new"], "delete them all"),
+            (["a/", "--as-of=2200-01-01"], "future"),
+            (["--db=16", "--as-of=1s"], "--db"),
+            (["--keyspace=none", "--as-of=0s"], "did not exist"),
+            (["a/", "--from", self.backups], file.name),
+        ]:
             done = self.cluster.run("undo", *words, check=False)
             self.assertNotEqual(done.returncode, 0, words)
             self.assertIn(cause, done.stderr)
@@ -146,8 +180,11 @@ class Undo(unittest.TestCase):
     def test_a_large_prefix_comes_back_while_a_node_and_the_command_are_killed(self) -> None:
         self.start(3)
         count = int(os.environ.get("UNDO_KEYS", "3000"))
-        entries = ({"key": f"{'lost' if i < count else 'rest'}/{i % 97}/{i}", "value": f"{i:0100}"} | ({"ttl_ms": i * 3600_000} if i < count and i % 2 else {})
-                   for i in range(10 * count))
+        entries = (
+            {"key": f"{'lost' if i < count else 'rest'}/{i % 97}/{i}", "value": f"{i:0100}"}
+            | ({"ttl_ms": i * 3600_000} if i < count and i % 2 else {})
+            for i in range(10 * count)
+        )
         lines = "".join(json.dumps(each) + "\n" for each in entries)
         self.cluster.run("import", "-", input=lines, timeout_s=None)
         began, before = time.monotonic(), self.export("lost/")
@@ -161,7 +198,9 @@ class Undo(unittest.TestCase):
                 self.assertTrue(watch.poll(120))
             first.kill()
             first.wait()
-            self.cluster.run("delete", "lost/1", "--prefix", check=False)  # a small undo may have ended before the signal
+            self.cluster.run(
+                "delete", "lost/1", "--prefix", check=False
+            )  # a small undo may have ended before the signal
             second = pool.submit(self.undo, "lost/", *source)
             time.sleep(0.1)
             node.kill()

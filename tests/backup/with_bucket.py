@@ -30,10 +30,21 @@ class WithBucket(unittest.TestCase):
     def setUp(self) -> None:
         self.bucket = Bucket()
         self.server = self.enterContext(Server(self.bucket))
-        others = {name: value for name, value in os.environ.items()
-                  if not name.startswith(("AWS_", "KAHUNA_S3_")) and not name.lower().endswith("_proxy")}
-        self.enterContext(unittest.mock.patch.dict(os.environ, others, clear=True, AWS_ENDPOINT_URL=self.server.url,
-                                                   AWS_ACCESS_KEY_ID=KEY_ID, AWS_SECRET_ACCESS_KEY=SECRET))
+        others = {
+            name: value
+            for name, value in os.environ.items()
+            if not name.startswith(("AWS_", "KAHUNA_S3_")) and not name.lower().endswith("_proxy")
+        }
+        self.enterContext(
+            unittest.mock.patch.dict(
+                os.environ,
+                others,
+                clear=True,
+                AWS_ENDPOINT_URL=self.server.url,
+                AWS_ACCESS_KEY_ID=KEY_ID,
+                AWS_SECRET_ACCESS_KEY=SECRET,
+            )
+        )
 
     def backup(self, *words: str, target: str = TARGET) -> str:
         return str(self.cluster.run("backup", *words, target, "--timeout=60").stdout)

@@ -37,7 +37,11 @@ def counts_once(do: Driver, count: int) -> None:
 
 def main(program: str) -> None:
     commands = {name: build() for name, build in driver_builders().items() if name != "go" or shutil.which("go")}
-    with Cluster(program, protocols=["http"]) as cluster, ThreadPoolExecutor(len(commands)) as pool, contextlib.ExitStack() as stack:
+    with (
+        Cluster(program, protocols=["http"]) as cluster,
+        ThreadPoolExecutor(len(commands)) as pool,
+        contextlib.ExitStack() as stack,
+    ):
         balancers = {name: Balancer(cluster.ports("http" if name == "go" else "native")) for name in commands}
         drivers = [Driver(name, [*commands[name], balancers[name].endpoint]) for name in commands]
         for do in drivers:

@@ -5,6 +5,7 @@ A driver (drivers/) reads commands as lines of words with tabs between them, and
 each below a prefix of its own. They then go on while each node is paused, and while each is killed.
 At last another cluster takes the addresses.
 """
+
 import concurrent.futures
 import contextlib
 import functools
@@ -50,17 +51,33 @@ class Driver:
 
 # --- the behaviours; `other` is a second process with the same client ---
 
+
 def keys_have_revisions_and_conditions(do, _):
-    for line, answer in [("get ~k", "none"), ("create ~k a", 0), ("create ~k b", "failed"), ("swap ~k b 7", "failed"),
-                         ("swap ~k b 0", 1), ("put ~k größe", 2), ("get ~k", "größe"), ("history ~k", "größe b a"),
-                         ("delete ~k", "deleted"), ("delete ~k", "none"), ("add ~n 5", 5), ("add ~n -7", -2),
-                         ("put ~text a", 0), ("add ~text 1", "invalid"), ("put __kahuna:k a", "invalid")]:
+    for line, answer in [
+        ("get ~k", "none"),
+        ("create ~k a", 0),
+        ("create ~k b", "failed"),
+        ("swap ~k b 7", "failed"),
+        ("swap ~k b 0", 1),
+        ("put ~k größe", 2),
+        ("get ~k", "größe"),
+        ("history ~k", "größe b a"),
+        ("delete ~k", "deleted"),
+        ("delete ~k", "none"),
+        ("add ~n 5", 5),
+        ("add ~n -7", -2),
+        ("put ~text a", 0),
+        ("add ~text 1", "invalid"),
+        ("put __kahuna:k a", "invalid"),
+    ]:
         do.expect(line, answer)
 
 
 def a_list_is_whole_and_in_order(do, _):
     names = sorted(f"~list/{number % 7}/{number}" for number in range(1100))
-    do.expect(("script", "for i in 0..1099 do set ('~list/' + to_string(i % 7) + '/' + to_string(i)) i end return 1"), 1)
+    do.expect(
+        ("script", "for i in 0..1099 do set ('~list/' + to_string(i % 7) + '/' + to_string(i)) i end return 1"), 1
+    )
     do.expect("list ~list/", " ".join(names))
 
 
@@ -118,9 +135,15 @@ def a_watch_sees_what_follows_its_start(do, other):
     do.expect("event", "~watched/k=none")
 
 
-BEHAVIOURS = [keys_have_revisions_and_conditions, a_list_is_whole_and_in_order, keys_end_with_their_time_or_their_lease,
-              a_lock_renews_itself_and_fences, transactions_retry_and_see_one_instant, a_script_computes_its_key,
-              a_watch_sees_what_follows_its_start]
+BEHAVIOURS = [
+    keys_have_revisions_and_conditions,
+    a_list_is_whole_and_in_order,
+    keys_end_with_their_time_or_their_lease,
+    a_lock_renews_itself_and_fences,
+    transactions_retry_and_see_one_instant,
+    a_script_computes_its_key,
+    a_watch_sees_what_follows_its_start,
+]
 
 
 class Steady:
@@ -155,7 +178,9 @@ def disturb(cluster, steadies, futures):
 
     def await_progress():
         for steady, rounds in [(each, each.rounds + 3) for each in steadies]:
-            until(f"{steady.do.name} makes progress", functools.partial(has_reached, steady, rounds), interval_s_max=0.05)
+            until(
+                f"{steady.do.name} makes progress", functools.partial(has_reached, steady, rounds), interval_s_max=0.05
+            )
 
     for node in cluster.nodes:
         await_progress()
@@ -198,16 +223,24 @@ def build_go():
 def driver_builders():
     os.environ["PYTHONPATH"] = str(ROOT / "clients/python/src")
     python = [sys.executable, "-B", HERE / "drivers/driver.py"]
-    return {"python": lambda: [*python, "threads"], "asyncio": lambda: [*python, "asyncio"],
-            "typescript": build_typescript, "go": build_go}
+    return {
+        "python": lambda: [*python, "threads"],
+        "asyncio": lambda: [*python, "asyncio"],
+        "typescript": build_typescript,
+        "go": build_go,
+    }
 
 
 def main(program, cpp_driver, *wanted):
     builders = {"cpp": lambda: [cpp_driver]} | driver_builders()
     names = [name for name in wanted or builders if name != "go" or shutil.which("go")]
     commands = {name: builders[name]() for name in names}
-    with (Cluster(program, protocols=["http"]) as cluster, contextlib.ExitStack() as stack,
-          concurrent.futures.ThreadPoolExecutor(len(names)) as pool):
+    with (
+        Cluster(program, protocols=["http"]) as cluster,
+        contextlib.ExitStack() as stack,
+        concurrent.futures.ThreadPoolExecutor(len(names)) as pool,
+    ):
+
         def start(name):
             driver = Driver(name, [*commands[name], cluster.endpoints("http" if name == "go" else "native")])
             stack.callback(driver.end)

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """generated.py KAHUNA: builds the examples in Java and Rust from kahuna_v1.proto, and runs them on three nodes."""
+
 import os
 import pathlib
 import shutil
@@ -18,6 +19,8 @@ with Cluster(sys.argv[1], protocols=["http"]) as cluster:
     for run, (language, command) in enumerate(
         [("Java", f"mvn -q -B compile exec:java -Dexec.args={endpoint}"), ("Rust", f"cargo run -q {endpoint}")], 1
     ):
-        done = subprocess.run(command.split(), cwd=ROOT / "examples" / language.lower(), stdout=subprocess.PIPE, text=True, check=False)
+        done = subprocess.run(
+            command.split(), cwd=ROOT / "examples" / language.lower(), stdout=subprocess.PIPE, text=True, check=False
+        )
         print(done.stdout)
         assert done.returncode == 0 and f"hello from {language}\nrun {run}\n" in done.stdout

@@ -1,4 +1,5 @@
 """Compiles and packs the TypeScript client once for all tests, and again when one of its files changes."""
+
 import pathlib
 import shutil
 

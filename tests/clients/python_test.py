@@ -1,4 +1,5 @@
 """The installed Python client against the nodes that run.py starts."""
+
 import asyncio
 import contextlib
 import ctypes
@@ -35,7 +36,9 @@ db = kahuna.Client(timeout=60)
 
 
 def cli(*words):
-    return subprocess.run([WORLD["program"], *words, "--timeout", "60"], check=True, capture_output=True, text=True).stdout
+    return subprocess.run(
+        [WORLD["program"], *words, "--timeout", "60"], check=True, capture_output=True, text=True
+    ).stdout
 
 
 def together(work, count):
@@ -50,6 +53,7 @@ def increment(*keys):
         for key in keys:
             txn.put(key, str(count + 1))
         return count + 1
+
     return body
 
 
@@ -116,7 +120,9 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
             return count + 1
 
         keys = "aio-a/n", "aio-b/n", "aio-c/n"
-        self.assertEqual(sorted(await asyncio.gather(*(self.db.transaction(body) for _ in range(8)))), list(range(1, 9)))
+        self.assertEqual(
+            sorted(await asyncio.gather(*(self.db.transaction(body) for _ in range(8)))), list(range(1, 9))
+        )
 
     async def check_transfers(self, client: kahuna.aio.Client, keys: list[str], tasks: int) -> None:
         balances, attempts = dict.fromkeys(keys, 0), []
@@ -279,7 +285,9 @@ class ClientTest(unittest.TestCase):
 
     def test_history_and_ranges(self):
         db.put_many({f"range/{i}": str(i) for i in range(6)}, ttl=600)
-        self.assertEqual([e.text for e in db.scan("range/", start="range/1", end="range/4", reverse=True)], ["3", "2", "1"])
+        self.assertEqual(
+            [e.text for e in db.scan("range/", start="range/1", end="range/4", reverse=True)], ["3", "2", "1"]
+        )
         self.assertTrue(0 < db.get("range/1").ttl <= 600)
         db.delete("range/1")
         db.put("range/1", "again")
@@ -298,13 +306,22 @@ class ClientTest(unittest.TestCase):
 
         db.transaction(body)
         self.assertEqual([seen[-1].text, len(db.transaction(lambda txn: txn.scan("bulk")))], ["other", 5000])
-        self.assertRaisesRegex(kahuna.InvalidRequest, "100000", db.transaction, lambda txn: [txn.delete(f"bulk/{i}") for i in range(100_001)])
-        self.assertEqual(db.run("let all = get keys by bucket bulk for k in all do delete (k) end return count(all)").text, "5000")
+        self.assertRaisesRegex(
+            kahuna.InvalidRequest,
+            "100000",
+            db.transaction,
+            lambda txn: [txn.delete(f"bulk/{i}") for i in range(100_001)],
+        )
+        self.assertEqual(
+            db.run("let all = get keys by bucket bulk for k in all do delete (k) end return count(all)").text, "5000"
+        )
 
     def test_many_keys(self):
         items = {f"many{i % 7}/{i}": bytes([i % 256]) * (4 << 10) for i in range(2100)}
         db.put_many(items)
-        self.assertEqual([e and e.value for e in db.get_many([*items, "many/none", "many0/0"])], [*items.values(), None, bytes(4096)])
+        self.assertEqual(
+            [e and e.value for e in db.get_many([*items, "many/none", "many0/0"])], [*items.values(), None, bytes(4096)]
+        )
         db.delete_many(list(items)[1:])
         self.assertEqual([list(db.keys("many")), db.get_many([])], [["many0/0"], []])
         self.assertRaises(kahuna.InvalidRequest, db.get_many, "many0/0")
@@ -397,9 +414,14 @@ class ClientTest(unittest.TestCase):
                 call, arguments = db.delete, ()
                 if dice.random() < 0.7:
                     call, arguments = db.put, dice.choice("ab")
-                    options |= dice.choice([{}, {"if_absent": True}, {"if_exists": True}, {"ttl": 600}, {"keep_ttl": True}])
-                self.assertEqual(result(call, f"same/fenced{turn // 8}", *arguments, **options, if_lock=lock),
-                                 result(call, f"same/plain{turn // 8}", *arguments, **options), (turn, call, options))
+                    options |= dice.choice(
+                        [{}, {"if_absent": True}, {"if_exists": True}, {"ttl": 600}, {"keep_ttl": True}]
+                    )
+                self.assertEqual(
+                    result(call, f"same/fenced{turn // 8}", *arguments, **options, if_lock=lock),
+                    result(call, f"same/plain{turn // 8}", *arguments, **options),
+                    (turn, call, options),
+                )
 
     def test_range_read_conflicts_with_a_new_key_unless_it_is_a_snapshot(self):
         def body(txn):
@@ -408,36 +430,70 @@ class ClientTest(unittest.TestCase):
                 db.put(f"{bucket}/\0c" if limit is None else f"{bucket}/z", "")
             txn.put("counted", str(len(seen[-1])))
 
-        for bucket, isolation, limit, runs in (("s", "serializable", None, 2), ("t" * 300, "serializable", None, 2),  # noqa: B007
-                                               ("u", "snapshot", None, 1), ("v", "serializable", 1, 1)):
+        for bucket, isolation, limit, runs in (  # noqa: B007
+            ("s", "serializable", None, 2),
+            ("t" * 300, "serializable", None, 2),
+            ("u", "snapshot", None, 1),
+            ("v", "serializable", 1, 1),
+        ):
             seen = []
             db.put_many({f"{bucket}/a": "", f"{bucket}/b": ""})
             db.transaction(body, isolation=isolation)
             self.assertEqual(len(seen), runs, (bucket, seen))
-        self.assertEqual(db.transaction(lambda txn: (txn.delete("v/a"), txn.put("v/c", ""), txn.put("v/c/d", ""),
-                                                     [entry.key for entry in txn.scan("v/", limit=2)]))[-1], ["v/b", "v/c"])
+        self.assertEqual(
+            db.transaction(
+                lambda txn: (
+                    txn.delete("v/a"),
+                    txn.put("v/c", ""),
+                    txn.put("v/c/d", ""),
+                    [entry.key for entry in txn.scan("v/", limit=2)],
+                )
+            )[-1],
+            ["v/b", "v/c"],
+        )
         counts = together(lambda _: db.transaction(increment("a/si", "b/si"), isolation="snapshot"), 12)
         self.assertEqual(sorted(counts), list(range(1, 13)))
 
     def test_bad_input_is_refused(self):
-        for call in (lambda: db.put("", "x"), lambda: db.put("k", 1), lambda: db.put("k", "", ttl=0),
-                     lambda: db.put("k", bytes(2**20 + 1)), lambda: db.put("k", bytes(9 << 20)), lambda: db.add("k", 2**63),
-                     lambda: db.put("k", "", if_revision="1"), lambda: db.put("k", "", if_revision=False),
-                     lambda: db.watch("k", after="w1.x"), lambda: db.lease(0.5), lambda: db.put("k", "", lease=7),
-                     lambda: db.put("k", "", if_lock="name"), lambda: db.transaction(print, isolation="strict"),
-                     lambda: list(db.scan("a", start="b")), lambda: db.put_many([("k", "")]),
-                     lambda: db.lock("k", ttl=float("nan")), lambda: kahuna.Client([]), lambda: kahuna.Client(user="ada"),
-                     lambda: db.put("k", "", if_absent="false"), lambda: db.put("k", "", ttl=True), lambda: db.get("k", at=0),
-                     lambda: db.put("k", "", ttl=1, keep_ttl=True), lambda: db.put("k", "", if_revision=True),
-                     lambda: db.put("\ud800", ""), lambda: db.transaction(asyncio.sleep), lambda: kahuna.Client(("host", 1)),
-                     lambda: kahuna.Client("https://127.0.0.1:1"), lambda: db.transaction(lambda txn: txn).put("k", "")):
+        for call in (
+            lambda: db.put("", "x"),
+            lambda: db.put("k", 1),
+            lambda: db.put("k", "", ttl=0),
+            lambda: db.put("k", bytes(2**20 + 1)),
+            lambda: db.put("k", bytes(9 << 20)),
+            lambda: db.add("k", 2**63),
+            lambda: db.put("k", "", if_revision="1"),
+            lambda: db.put("k", "", if_revision=False),
+            lambda: db.watch("k", after="w1.x"),
+            lambda: db.lease(0.5),
+            lambda: db.put("k", "", lease=7),
+            lambda: db.put("k", "", if_lock="name"),
+            lambda: db.transaction(print, isolation="strict"),
+            lambda: list(db.scan("a", start="b")),
+            lambda: db.put_many([("k", "")]),
+            lambda: db.lock("k", ttl=float("nan")),
+            lambda: kahuna.Client([]),
+            lambda: kahuna.Client(user="ada"),
+            lambda: db.put("k", "", if_absent="false"),
+            lambda: db.put("k", "", ttl=True),
+            lambda: db.get("k", at=0),
+            lambda: db.put("k", "", ttl=1, keep_ttl=True),
+            lambda: db.put("k", "", if_revision=True),
+            lambda: db.put("\ud800", ""),
+            lambda: db.transaction(asyncio.sleep),
+            lambda: kahuna.Client(("host", 1)),
+            lambda: kahuna.Client("https://127.0.0.1:1"),
+            lambda: db.transaction(lambda txn: txn).put("k", ""),
+        ):
             self.assertRaises(kahuna.InvalidRequest, call)
         self.assertRaises(kahuna.Unavailable, kahuna.Client(WORLD["http"], timeout=0.2).put, "k", "")
 
     def test_pasted_input_is_read(self):
         with kahuna.Client(f"\ufeff http://{db.endpoint}/,\r\n", timeout=60) as pasted:
             pasted.run("\ufeffset `fruit/apple` 1\r\nset `odd//1` 1\r\nset `odd/2` 1\r\n")
-        self.assertEqual([[entry.key for entry in db.scan(name)] for name in ("fruit/", "odd/")], [["fruit/apple"], ["odd//1"]])
+        self.assertEqual(
+            [[entry.key for entry in db.scan(name)] for name in ("fruit/", "odd/")], [["fruit/apple"], ["odd//1"]]
+        )
 
     def test_sequences(self):
         ids = db.sequence("ids")
@@ -539,8 +595,11 @@ class ClientTest(unittest.TestCase):
             sent: list[Claims] = []
             with mock.patch.object(Dispatcher, "call", record), contextlib.suppress(LookupError):
                 db.transaction(body)
-            self.assertEqual([(each.releases, each.age, len(each.claims)) for each in sent],
-                             [(False, sent[0].age, 1), (True, sent[0].age, 1)], key)
+            self.assertEqual(
+                [(each.releases, each.age, len(each.claims)) for each in sent],
+                [(False, sent[0].age, 1), (True, sent[0].age, 1)],
+                key,
+            )
 
     def test_reader_of_a_key_that_changes_in_each_attempt_ends(self):
         def body(txn):
@@ -579,7 +638,9 @@ class ClientTest(unittest.TestCase):
         self.assertEqual(list(watch), [])
         self.assertEqual(next(db.watch("w/a", after=events[1].token)).text, "2")
         self.assertEqual(next(db.watch("w/a", after=before)).text, "1")
-        self.assertEqual({event.key for event in islice(db.watch("w/", prefix=True, after=half.token), 2)}, {"w/b", "w/c"})
+        self.assertEqual(
+            {event.key for event in islice(db.watch("w/", prefix=True, after=half.token), 2)}, {"w/b", "w/c"}
+        )
 
     def test_a_watch_finds_the_other_members(self):
         (only, pid), (other, _), _ = WORLD["pids"].items()
@@ -592,7 +653,10 @@ class ClientTest(unittest.TestCase):
         @contextlib.contextmanager
         def new_cluster():
             words = [WORLD["program"], "server", "--listen", WORLD["spare"], "--partitions", "1", "--data"]
-            with tempfile.TemporaryDirectory() as data, subprocess.Popen([*words, data], stderr=subprocess.DEVNULL) as node:
+            with (
+                tempfile.TemporaryDirectory() as data,
+                subprocess.Popen([*words, data], stderr=subprocess.DEVNULL) as node,
+            ):
                 try:
                     yield kahuna.Client(WORLD["spare"], timeout=60)
                 finally:
@@ -782,8 +846,12 @@ class CloseTest(unittest.TestCase):
 
         holders, threads = [], set(threading.enumerate())
         with db.lease(600) as foreign, kahuna.Client() as client:
-            holds = [client.lease(600), client.lock("close/a", ttl=600, on_lost=on_lost),
-                     client.lock("close/b", ttl=600, shared=True), client.election("close/c").campaign(ttl=600)]
+            holds = [
+                client.lease(600),
+                client.lock("close/a", ttl=600, on_lost=on_lost),
+                client.lock("close/b", ttl=600, shared=True),
+                client.election("close/c").campaign(ttl=600),
+            ]
             for each in holds:
                 each.acquire()
             client.put("close/own", "", lease=holds[0])
@@ -827,7 +895,9 @@ class CloseTest(unittest.TestCase):
         client = kahuna.Client()
         self.addCleanup(signal.signal, signal.SIGUSR1, signal.signal(signal.SIGUSR1, close))
         with db.lock("queue", ttl=600), ThreadPoolExecutor() as pool:
-            pool.submit(lambda: (eventually(lambda: db.lock_info("queue").waiting), os.kill(os.getpid(), signal.SIGUSR1)))
+            pool.submit(
+                lambda: (eventually(lambda: db.lock_info("queue").waiting), os.kill(os.getpid(), signal.SIGUSR1))
+            )
             self.assertRaises(kahuna.Closed, client.lock("queue", ttl=600).acquire)
         self.assert_free("queue")
 
@@ -855,10 +925,20 @@ class CloseTest(unittest.TestCase):
     def test_releases_at_the_end_of_a_program(self) -> None:
         blocking = "db = kahuna.Client(); db.lock('exits', ttl=600).acquire()\n"
         aio = "db = kahuna.aio.Client()\nasync def main(): await db.lock('exits', ttl=600).acquire()"
-        for program in (blocking + "atexit.register(db.close)", aio + "; db.close()\nasyncio.run(main())",
-                        aio + "; await db.close(); os._exit(0)\nasyncio.run(main())", aio + "\nasyncio.run(main()); db.close()"):
-            done = subprocess.run([sys.executable, "-c", "import asyncio, atexit, os, kahuna.aio\n" + program], check=False,
-                                  cwd=pathlib.Path(kahuna.__file__).parents[1], capture_output=True, text=True, timeout=60)
+        for program in (
+            blocking + "atexit.register(db.close)",
+            aio + "; db.close()\nasyncio.run(main())",
+            aio + "; await db.close(); os._exit(0)\nasyncio.run(main())",
+            aio + "\nasyncio.run(main()); db.close()",
+        ):
+            done = subprocess.run(
+                [sys.executable, "-c", "import asyncio, atexit, os, kahuna.aio\n" + program],
+                check=False,
+                cwd=pathlib.Path(kahuna.__file__).parents[1],
+                capture_output=True,
+                text=True,
+                timeout=60,
+            )
             self.assertEqual((done.returncode, done.stderr, db.lock_info("exits").holders), (0, "", ()), program)
 
     def test_dropped_clients_disconnect_unless_they_are_in_use(self) -> None:
@@ -870,7 +950,9 @@ class CloseTest(unittest.TestCase):
                     await kahuna.aio.Client().get("dropped")
                     kahuna.Client().get("dropped")
                 gc.collect()
-                self.assertTrue(await asyncio.to_thread(eventually, lambda: len(os.listdir("/proc/self/fd")) < before + 10))
+                self.assertTrue(
+                    await asyncio.to_thread(eventually, lambda: len(os.listdir("/proc/self/fd")) < before + 10)
+                )
                 db.put("dropped", "1")
                 self.assertEqual((await watch.poll(60)).text, "1")
             self.assert_free("dropped")

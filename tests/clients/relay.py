@@ -3,6 +3,7 @@
 The key of a write can ask for more: "mute" loses all answers, "forgotten" refuses the retry as too old, and "stale" refuses
 the first operation id as too old without passing it on. The first request for the lock "late" is passed on after its unlock.
 """
+
 import contextlib
 import socket
 import socketserver

@@ -4,6 +4,7 @@
 The copy from git runs the examples of the READMEs and of examples/. The other copy runs the client's tests, against three nodes and against
 a node with TLS and users.
 """
+
 import contextlib
 import json
 import os
@@ -24,8 +25,13 @@ from security.secured import PASSWORD, PROGRAM, issue, read, write
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 PYTHON = "/usr/bin/python3"  # ./dev installs pip and setuptools for Debian's Python
-os.environ.update(npm_config_audit="false", npm_config_fund="false", npm_config_prefer_offline="true",
-                  npm_config_update_notifier="false", PIP_ROOT_USER_ACTION="ignore")
+os.environ.update(
+    npm_config_audit="false",
+    npm_config_fund="false",
+    npm_config_prefer_offline="true",
+    npm_config_update_notifier="false",
+    PIP_ROOT_USER_ACTION="ignore",
+)
 
 
 def run(*words, cwd=None, **variables):
@@ -37,7 +43,9 @@ def run(*words, cwd=None, **variables):
 
 def make_repository():
     """Commits the clients as they are in the working tree. Returns the URL."""
-    shutil.copytree(ROOT / "clients", "repo/clients", ignore=shutil.ignore_patterns("node_modules", "dist", "build", "*.tgz"))
+    shutil.copytree(
+        ROOT / "clients", "repo/clients", ignore=shutil.ignore_patterns("node_modules", "dist", "build", "*.tgz")
+    )
     for name in ("package.json", ".gitignore"):
         shutil.copy(ROOT / name, "repo")
     for words in (["init", "-q"], ["add", "."], ["commit", "-qm", "clients", "--no-gpg-sign"]):
@@ -97,8 +105,18 @@ def install_python(url):
     run(*pip, "install", *offline, "--target", "from-git", f"{url}#subdirectory=clients/python")
     assert os.path.exists("from-archive/kahuna/py.typed")
     examples = write_examples("python", ".py")
-    run("mypy", "--strict", "--python-version", "3.10", "--cache-dir", CACHE / "mypy", "from-git/kahuna",
-        ROOT / "clients/generate.py", *examples, shutil.copy(ROOT / "examples/scheduler.py", "from-git"))
+    run(
+        "mypy",
+        "--strict",
+        "--python-version",
+        "3.10",
+        "--cache-dir",
+        CACHE / "mypy",
+        "from-git/kahuna",
+        ROOT / "clients/generate.py",
+        *examples,
+        shutil.copy(ROOT / "examples/scheduler.py", "from-git"),
+    )
     tests = shutil.copy(HERE / "python_test.py", "from-archive")
     return {(sys.executable, name): output for name, output in examples.items()}, [sys.executable, tests]
 
@@ -113,8 +131,17 @@ def install_typescript(url):
         write(f"{folder}/package.json", "{}")
         run("npm", "install", source, cwd=folder)
     examples = write_examples("typescript", ".mts")
-    run(package / "node_modules/.bin/tsc", "--strict", "--skipDefaultLibCheck", "--module", "node16", "--target", "es2022",
-        *examples, shutil.copy(ROOT / "examples/registry.mts", "from-git"))
+    run(
+        package / "node_modules/.bin/tsc",
+        "--strict",
+        "--skipDefaultLibCheck",
+        "--module",
+        "node16",
+        "--target",
+        "es2022",
+        *examples,
+        shutil.copy(ROOT / "examples/registry.mts", "from-git"),
+    )
     tests = shutil.copy(HERE / "typescript_test.mjs", "from-archive")
     return {("node", name.replace(".mts", ".mjs")): output for name, output in examples.items()}, ["node", tests]
 
@@ -127,12 +154,21 @@ def secured_node(protocol):
     issue("n1", "/OU=kahuna-node/CN=localhost")
     issue("ada", "/CN=ada")
     write("password", PASSWORD)
-    cluster = Cluster(PROGRAM, 1, protocols=["http"],
-                      flags="--partitions 1 --tls-cert n1.pem --tls-key n1.key --tls-ca ca.pem --root-password-file password".split(),
-                      client_flags="--tls-ca ca.pem --user root --password-file password --timeout 60".split())
+    cluster = Cluster(
+        PROGRAM,
+        1,
+        protocols=["http"],
+        flags="--partitions 1 --tls-cert n1.pem --tls-key n1.key --tls-ca ca.pem --root-password-file password".split(),
+        client_flags="--tls-ca ca.pem --user root --password-file password --timeout 60".split(),
+    )
     cluster.nodes[0].name = "localhost"
     with cluster:
-        for command in ("role add shop", "role grant shop write shop/", "user add ada --no-password", "user grant ada shop"):
+        for command in (
+            "role add shop",
+            "role grant shop write shop/",
+            "user add ada --no-password",
+            "user grant ada shop",
+        ):
             cluster.run(*command.split())
         write("token", cluster.run("user", "add-token", "ada", "test").stdout)
         yield cluster.endpoints(protocol)
@@ -147,18 +183,28 @@ def try_client(examples, tests, try_application):
             assert promised and printed == promised, (command, printed, promised)
         try_application()
         relay = Relay(cluster.ports()[0])
-        world = {"program": PROGRAM, "pids": pids, "secured": secured, "http": cluster.nodes[0].address("http"),
-                 "lossy": "%s:%d" % relay.server_address, "spare": address(reserve_port())}
+        world = {
+            "program": PROGRAM,
+            "pids": pids,
+            "secured": secured,
+            "http": cluster.nodes[0].address("http"),
+            "lossy": "%s:%d" % relay.server_address,
+            "spare": address(reserve_port()),
+        }
         print(run(*tests, WORLD=json.dumps(world)))
         assert len(relay.lost) >= 10, "the relay has lost too few answers"
-        assert [node.wait() for node in cluster.nodes if not node.runs()] == [-signal.SIGKILL], "the tests must kill one node"
+        assert [node.wait() for node in cluster.nodes if not node.runs()] == [-signal.SIGKILL], (
+            "the tests must kill one node"
+        )
 
 
 def try_orders(orders):
     run(orders, "stock", "tea", "5")
     run(orders, "stock", "jam", "9")
-    buyers = [subprocess.Popen([orders, "order", "jam", "tea"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-              for _ in range(8)]
+    buyers = [
+        subprocess.Popen([orders, "order", "jam", "tea"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        for _ in range(8)
+    ]
     printed = [each.communicate()[0] for each in buyers]
     assert printed.count("tea is sold out\n") == 3 and len(set(printed)) == 6, printed
     assert run(PROGRAM, "get", "stock/jam").strip() == "4"
@@ -172,7 +218,12 @@ def try_go(url):
     os.mkdir("from-git")
     page = read(ROOT / "clients/go/README.md")
     write("from-git/main.go", re.search("```go\n(.*?)```", page, re.S)[1])
-    run("sh", "-ec", "go mod init example 2>&1\n" + re.search("```sh\n(.*?)```", page, re.S)[1].replace("PATH", "../clone"), cwd="from-git")
+    run(
+        "sh",
+        "-ec",
+        "go mod init example 2>&1\n" + re.search("```sh\n(.*?)```", page, re.S)[1].replace("PATH", "../clone"),
+        cwd="from-git",
+    )
     orders, package = shutil.copytree(ROOT / "examples/orders", "archive/examples/orders"), "archive/clients/go"
     for folder in package, orders, HERE / "drivers/go":
         run("go", "vet", "./...", cwd=folder)
@@ -183,7 +234,20 @@ def try_go(url):
         os.environ.update(KAHUNA_ENDPOINTS=cluster.endpoints(), KAHUNA_HTTP_ENDPOINTS=cluster.endpoints("http"))
         assert run("go", "run", ".", cwd="from-git").splitlines() == re.findall("// prints (.*)", page)
         try_orders(f"{orders}/orders")
-        print(run("go", "test", "-count=1", "-v", ".", cwd=package, SECURED=secured, SPARE=spare, CA=read("ca.pem"), TOKEN=read("token")))
+        print(
+            run(
+                "go",
+                "test",
+                "-count=1",
+                "-v",
+                ".",
+                cwd=package,
+                SECURED=secured,
+                SPARE=spare,
+                CA=read("ca.pem"),
+                TOKEN=read("token"),
+            )
+        )
 
 
 if __name__ == "__main__" and sys.argv[1] == "go":
@@ -193,7 +257,10 @@ if __name__ == "__main__" and sys.argv[1] == "go":
     with tempfile.TemporaryDirectory(prefix="kahuna-clients-") as place, contextlib.chdir(place):
         try_go(make_repository())
 elif __name__ == "__main__":
-    install, application = {"python": (install_python, try_scheduler), "typescript": (install_typescript, try_registry)}[sys.argv[1]]
+    install, application = {
+        "python": (install_python, try_scheduler),
+        "typescript": (install_typescript, try_registry),
+    }[sys.argv[1]]
     run(sys.executable, ROOT / "clients/generate.py", "--check")
     with tempfile.TemporaryDirectory(prefix="kahuna-clients-") as place, contextlib.chdir(place):
         try_client(*install(make_repository()), application)

@@ -1,4 +1,5 @@
 """A client of one keyspace, by JSON and by etcdctl. Its messages have text for bytes, and numbers for int64."""
+
 import base64
 import contextlib
 import http.client
@@ -30,7 +31,10 @@ def leaves(change, value, name=None):
 
 
 def encode(message):
-    return json.dumps(leaves(lambda name, value: b64(value) if name in BYTES and value is not True else value, message)) + "\n"
+    return (
+        json.dumps(leaves(lambda name, value: b64(value) if name in BYTES and value is not True else value, message))
+        + "\n"
+    )
 
 
 def decode(text):
@@ -38,6 +42,7 @@ def decode(text):
         if name in BYTES:
             return base64.b64decode(value, validate=True).decode("latin-1")
         return int(value) if re.fullmatch(r"-?\d+", str(value)) else value
+
     return leaves(plain, json.loads(text))
 
 
@@ -53,7 +58,9 @@ class Interactive:
     """A program with pipes for lines. It and its children end with the `with`."""
 
     def __init__(self, words, **how):
-        self.process = spawn(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True, **how)
+        self.process = spawn(
+            words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True, **how
+        )
         self.output = queue.Queue()
         threading.Thread(target=self.collect, daemon=True).start()
 
@@ -110,11 +117,18 @@ class Caller:
     @contextlib.contextmanager
     def open(self, path, body=None):
         address = next(self.turn)
-        connection = (http.client.HTTPSConnection(address, timeout=TIMEOUT_S, context=self.tls) if self.tls
-                      else http.client.HTTPConnection(address, timeout=TIMEOUT_S))
+        connection = (
+            http.client.HTTPSConnection(address, timeout=TIMEOUT_S, context=self.tls)
+            if self.tls
+            else http.client.HTTPConnection(address, timeout=TIMEOUT_S)
+        )
         with contextlib.closing(connection):
-            connection.request("GET" if body is None else "POST", path, body and body.encode(),
-                               {"Authorization": self.token} if self.token else {})
+            connection.request(
+                "GET" if body is None else "POST",
+                path,
+                body and body.encode(),
+                {"Authorization": self.token} if self.token else {},
+            )
             with connection.getresponse() as response:
                 yield response
 
@@ -165,8 +179,14 @@ class Caller:
 
     def words(self, *words):
         endpoints = ",".join(("https://" if self.tls else "") + address for address in self.addresses)
-        return ["etcdctl", f"--endpoints={endpoints}", f"--dial-timeout={TIMEOUT_S}s", f"--command-timeout={TIMEOUT_S}s",
-                *self.flags, *map(str, words)]
+        return [
+            "etcdctl",
+            f"--endpoints={endpoints}",
+            f"--dial-timeout={TIMEOUT_S}s",
+            f"--command-timeout={TIMEOUT_S}s",
+            *self.flags,
+            *map(str, words),
+        ]
 
     def ctl(self, *words, given="", fails=False):
         """Standard output; of a failure, standard error too."""

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """clients.py KAHUNA [-k NAME]: released programs that use etcd. Needs Go 1.26, Patroni and PostgreSQL."""
+
 import collections
 import contextlib
 import functools
@@ -22,19 +23,29 @@ from etcd.servers import HERE, Case, Guarded, Kahuna, leader, only_kahuna
 from harness import TIMEOUT_S, until
 
 OUTPUT = HERE.parents[1] / "build/etcd-clients"
-GO_FLAGS = ["-gcflags=all=-N -l -dwarf=false", "-buildvcs=false"]  # without optimization, Kubernetes compiles much sooner
+GO_FLAGS = [
+    "-gcflags=all=-N -l -dwarf=false",
+    "-buildvcs=false",
+]  # without optimization, Kubernetes compiles much sooner
 
 
 @functools.cache
 def compiled(module, package, verb="test -c -vet=off"):
     program = OUTPUT / f"{module}-{os.path.basename(package).strip('.') or 'client'}"
-    subprocess.run(["go", *verb.split(), *GO_FLAGS, "-ldflags=-s -w", "-o", program, package], cwd=HERE / module, check=True)
+    subprocess.run(
+        ["go", *verb.split(), *GO_FLAGS, "-ldflags=-s -w", "-o", program, package], cwd=HERE / module, check=True
+    )
     return program
 
 
 def go_test(name, keyspace, module="go"):
-    done = subprocess.run([compiled(module, "."), "-test.v", "-test.timeout=2m", f"-test.run=^Test{name}$"], text=True,
-                          env={"ENDPOINTS": " ".join(keyspace.addresses)}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    done = subprocess.run(
+        [compiled(module, "."), "-test.v", "-test.timeout=2m", f"-test.run=^Test{name}$"],
+        text=True,
+        env={"ENDPOINTS": " ".join(keyspace.addresses)},
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+    )
     assert done.returncode == 0 and "--- PASS" in done.stdout, done.stdout[:4000]
 
 
@@ -122,11 +133,18 @@ class Patroni(Case):
 
     def insert(self, servers, rows):
         until("a living server leads", lambda: self.primary() in servers)
-        until("it takes a row", lambda: "INSERT" in servers[self.primary()].sql(
-            "create table if not exists t (n int); insert into t values (1)"))
+        until(
+            "it takes a row",
+            lambda: (
+                "INSERT"
+                in servers[self.primary()].sql("create table if not exists t (n int); insert into t values (1)")
+            ),
+        )
         for server in servers.values():
             until("all have the rows", lambda server=server: server.sql("select count(*) from t") == str(rows))
-        self.assertEqual([name for name in servers if servers[name].sql("select pg_is_in_recovery()") == "f"], [self.primary()])
+        self.assertEqual(
+            [name for name in servers if servers[name].sql("select pg_is_in_recovery()") == "f"], [self.primary()]
+        )
 
     def test_40_postgresql_outlives_both_leaders(self):
         self.reader = self.k
@@ -172,13 +190,19 @@ class Kubernetes(unittest.TestCase):
         self.addCleanup(server.shutdown)
         log = OUTPUT / f"kubernetes-{package}.log"
         with log.open("w") as file:
-            done = subprocess.run([program, "-test.v", "-test.timeout=20m", "-test.run=" + os.getenv("KUBERNETES_TESTS", "")],
-                                  env={"KEYSPACES": f"http://127.0.0.1:{server.server_port}"}, stdout=file, stderr=file)
+            done = subprocess.run(
+                [program, "-test.v", "-test.timeout=20m", "-test.run=" + os.getenv("KUBERNETES_TESTS", "")],
+                env={"KEYSPACES": f"http://127.0.0.1:{server.server_port}"},
+                stdout=file,
+                stderr=file,
+            )
         results = re.findall(r"^ *--- (PASS|FAIL|SKIP): (\S+)", log.read_text(errors="replace"), re.M)
         counts = collections.Counter(("/" in name, result) for result, name in results)
         print(f"\n{len(made)} keyspaces; output in {log}")
         for nested, kind in enumerate(("tests", "subtests")):
-            print(f"{kind}: {counts[nested, 'PASS']} passed, {counts[nested, 'FAIL']} failed, {counts[nested, 'SKIP']} skipped")
+            print(
+                f"{kind}: {counts[nested, 'PASS']} passed, {counts[nested, 'FAIL']} failed, {counts[nested, 'SKIP']} skipped"
+            )
         self.assertEqual(done.returncode, 0, [name for result, name in results if result == "FAIL"])
         self.assertTrue(made)
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """edges.py KAHUNA [-k NAME]: clients that are slow or leave, nodes that stop, and settings that change under clients."""
+
 import http.client
 import json
 import pathlib
@@ -31,8 +32,13 @@ class Edges(Case):
     def test_a_large_prefix_is_read_in_a_transaction_and_deleted_at_one_revision(self):
         names = [f"dir/{number:06}" for number in range(70_000)]
         for first in range(0, len(names), 3500):
-            self.k("kv/txn", success=[{"request_txn": {"success": [put(name, "v" * 40) for name in names[at:at + 70]]}}
-                                      for at in range(first, first + 3500, 70)])
+            self.k(
+                "kv/txn",
+                success=[
+                    {"request_txn": {"success": [put(name, "v" * 40) for name in names[at : at + 70]]}}
+                    for at in range(first, first + 3500, 70)
+                ],
+            )
         folder = {"key": "dir/", "range_end": "dir0"}
         found = self.k("kv/txn", success=[{"request_range": {**folder, "limit": 1}}])["responses"][0]["response_range"]
         self.assertEqual((found["count"], found["more"], found["kvs"][0]["key"]), (len(names), True, names[0]))
@@ -114,7 +120,9 @@ class Edges(Case):
         self.k("kv/txn", success=[put("a", "new"), {"request_delete_range": {"key": "b"}}])
         words = "import", "-", "--nx", "--keyspace", self.k.name
         self.assertIn("line 4", self.cluster.cli(*words, given=text + '{"key":"c","value":"","lease":"x"}', fails=True))
-        self.assertEqual(self.cluster.cli(*words, given="\ufeff" + text.strip().replace("\n", "\r\n")), "1 written, 1 skipped\n")
+        self.assertEqual(
+            self.cluster.cli(*words, given="\ufeff" + text.strip().replace("\n", "\r\n")), "1 written, 1 skipped\n"
+        )
         self.assertEqual([pair["value"] for pair in self.k.pairs()], ["new", "v"])
         plain = self.cluster.run("export", "--timeout", TIMEOUT_S)
         self.assertIn("leaves out the keyspaces", plain.stderr)
@@ -131,8 +139,10 @@ class Rights(Case):
     def test_grants_stay_on_their_side(self):
         run = self.cluster.cli
         self.cluster.add_user("ana", "admin", "", self.k.name[:-1])
-        self.assertIn({"name": "ana", "grants": [{"right": "admin", "prefix": "", "keyspace": self.k.name[:-1]}]},
-                      json.loads(run("role", "list", "--json"))["roles"])
+        self.assertIn(
+            {"name": "ana", "grants": [{"right": "admin", "prefix": "", "keyspace": self.k.name[:-1]}]},
+            json.loads(run("role", "list", "--json"))["roles"],
+        )
         # The hash of a password may outlast an attempt, and the refusal of a repeated write counts as an unknown outcome.
         token = run("user", "add-token", "ana", "t").strip()
         pathlib.Path("token").write_text(token)

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """failures.py KAHUNA [-k NUMBER]: watches, leases and locks while nodes are killed."""
+
 import contextlib
 import http.client
 import pathlib
@@ -59,6 +60,7 @@ class Failures(Case):
             present = {pair["key"] for pair in self.k.at(victim + 1).pairs()}
             self.assertLessEqual({key for key, end in ends.items() if time.monotonic() < end}, present)
             return not present
+
         with self.cluster.without(victim, self.k):
             until("the leases end", all_ended)
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """keyspaces.py KAHUNA [-k NAME]: many keyspaces, moving their data, users and TLS."""
+
 import contextlib
 import http.client
 import pathlib
@@ -23,7 +24,7 @@ def values(keyspace, **more):
 def history(keyspace, first, last):
     """Of a keyspace whose revisions change one key each."""
     with keyspace.watch(**ALL, start_revision=first, prev_kv=True) as watch:
-        return events(watch, last + 1 - first)[:last + 1 - first]
+        return events(watch, last + 1 - first)[: last + 1 - first]
 
 
 @only_kahuna
@@ -61,10 +62,17 @@ class Many(Case):
 
     def test_wrong_commands_change_nothing(self):
         before = self.cluster.listing()
-        for words, cause in ((["create", self.k.name], "exists"), (["create"], "NAME"), (["delete", "none"], "does not exist"),
-                             (["create", "a", "--port", before[self.k.name]["port"]], self.k.name),
-                             (["create", "a", "--port=65536"], "--port"), (["create", "a", "--history=-1"], "--history"),
-                             (["create", "a b"], "name"), (["create", "a" * 65], "name"), (["drop", "a"], "delete")):
+        for words, cause in (
+            (["create", self.k.name], "exists"),
+            (["create"], "NAME"),
+            (["delete", "none"], "does not exist"),
+            (["create", "a", "--port", before[self.k.name]["port"]], self.k.name),
+            (["create", "a", "--port=65536"], "--port"),
+            (["create", "a", "--history=-1"], "--history"),
+            (["create", "a b"], "name"),
+            (["create", "a" * 65], "name"),
+            (["drop", "a"], "delete"),
+        ):
             with self.subTest(words):
                 self.assertIn(cause, self.cluster.cli("keyspace", *words, fails=True))
         self.assertEqual(self.cluster.listing(), before)
@@ -73,8 +81,15 @@ class Many(Case):
         lease = self.k.grant(600)
         for batch in range(3):
             self.k("kv/txn", success=[put(f"{batch}/{i}", str(i)) for i in range(100)])
-        revision = self.k("kv/txn", success=[put("\0\xff", '\r\n",\x80'), put("empty", ""), put("leased", lease=lease),
-                                             put("large", "x" * 1_400_000)])["header"]["revision"]
+        revision = self.k(
+            "kv/txn",
+            success=[
+                put("\0\xff", '\r\n",\x80'),
+                put("empty", ""),
+                put("leased", lease=lease),
+                put("large", "x" * 1_400_000),
+            ],
+        )["header"]["revision"]
         self.k.put("later")
         for form in "jsonl", "csv":
             text = self.cluster.cli("export", "--keyspace", self.k.name, "--revision", revision, "--format", form)
@@ -103,7 +118,9 @@ class Many(Case):
 
     def test_local_prints_how_to_reach_it(self):
         with Local(PROGRAM, "--etcd", "--partitions=2") as local:
-            advice = local.until("it names etcd's ports", lambda: re.search(r"(.*export ETCDCTL_ENDPOINTS=.*\n.*)\n", local.log()))[1]
+            advice = local.until(
+                "it names etcd's ports", lambda: re.search(r"(.*export ETCDCTL_ENDPOINTS=.*\n.*)\n", local.log())
+            )[1]
             self.assertEqual(run("sh", "-ec", f"{advice} --command-timeout={TIMEOUT_S}s").stdout, "OK\n")
 
 
@@ -140,7 +157,7 @@ class Backup(Case):
         for keys in ALL, {"key": "k0"}:  # a client of the old cluster resumes
             with busy.watch(**keys, start_revision=latest + 1) as watch:
                 self.assertEqual(next(watch)["compact_revision"], floor)
-        saved = busy_history[:revision - 1]
+        saved = busy_history[: revision - 1]
         self.assertEqual(history(busy, 2, revision), saved)
         self.assertCountEqual(busy.pairs(), {event["kv"]["key"]: event["kv"] for event in saved}.values())
         self.assertEqual(busy.put("next"), floor + 1)
@@ -173,8 +190,10 @@ class Users(Case):
     def test_39_credentials_and_rights(self):
         self.cluster.add_user("app", "write", "app/", self.k.name)
         nobody, app = self.caller(self.k), self.caller(self.k, "app")
-        self.assertIn("etcdserver: authentication failed, invalid user ID or password",
-                      nobody.ctl("get", "app/k", "--user=app:wrong", fails=True))
+        self.assertIn(
+            "etcdserver: authentication failed, invalid user ID or password",
+            nobody.ctl("get", "app/k", "--user=app:wrong", fails=True),
+        )
         self.assertIn("etcdserver: user name is empty", nobody.ctl("get", "app/k", fails=True))
         nobody.token = "wrong"
         self.assertRaisesRegex(Refused, "16, 'etcdserver: invalid auth token", nobody.get, "app/k")
@@ -183,15 +202,24 @@ class Users(Case):
         self.assertIn("etcdserver: permission denied", app.ctl("put", "other", 1, fails=True))
         lease = self.k.grant(600)
         revision = self.k.put("other", lease=lease)
-        for path, request in (("kv/range", ALL), ("kv/deleterange", {"key": "app/", "range_end": "p"}),
-                              ("kv/txn", {"compare": [{"key": "other"}]}), ("kv/compaction", {"revision": 2}),
-                              ("kv/txn", {"failure": [{"request_txn": {"success": [put("other")]}}]}),
-                              ("lease/revoke", {"ID": lease}), ("lease/timetolive", {"ID": lease, "keys": True}),
-                              ("lock/lock", {"name": b64("other")}), ("election/leader", {"name": b64("other")})):
+        for path, request in (
+            ("kv/range", ALL),
+            ("kv/deleterange", {"key": "app/", "range_end": "p"}),
+            ("kv/txn", {"compare": [{"key": "other"}]}),
+            ("kv/compaction", {"revision": 2}),
+            ("kv/txn", {"failure": [{"request_txn": {"success": [put("other")]}}]}),
+            ("lease/revoke", {"ID": lease}),
+            ("lease/timetolive", {"ID": lease, "keys": True}),
+            ("lock/lock", {"name": b64("other")}),
+            ("election/leader", {"name": b64("other")}),
+        ):
             with self.subTest(path):
                 self.assertRaisesRegex(Refused, "7, 'etcdserver: permission denied", app, path, **request)
         with app.stream("watch", {"create_request": ALL}) as replies:
-            self.assertEqual(next(replies)["cancel_reason"], "rpc error: code = PermissionDenied desc = etcdserver: permission denied")
+            self.assertEqual(
+                next(replies)["cancel_reason"],
+                "rpc error: code = PermissionDenied desc = etcdserver: permission denied",
+            )
         self.assertRaisesRegex(Refused, "permission denied", self.caller(self.cluster.default, "app").get, "app/k")
         self.assertEqual(self.k.revision(), revision)
 
@@ -203,11 +231,14 @@ class Users(Case):
         for lease in own, mixed:
             ada("kv/txn", success=[put(f"ada/{lease}/{i}", lease=lease) for i in range(100)])
         elected = bob("election/campaign", name=b64("bob/vote"))["leader"]
-        for path, request in (("kv/put", {"key": "bob/k", "lease": own}), ("lease/revoke", {"ID": own}),
-                              ("kv/txn", {"failure": [{"request_txn": {"success": [put("bob/k", lease=own)]}}]}),
-                              ("lock/lock", {"name": b64("bob/lock"), "lease": own}),
-                              ("election/campaign", {"name": b64("bob/other"), "lease": own}),
-                              ("election/proclaim", {"leader": elected | {"lease": own}})):
+        for path, request in (
+            ("kv/put", {"key": "bob/k", "lease": own}),
+            ("lease/revoke", {"ID": own}),
+            ("kv/txn", {"failure": [{"request_txn": {"success": [put("bob/k", lease=own)]}}]}),
+            ("lock/lock", {"name": b64("bob/lock"), "lease": own}),
+            ("election/campaign", {"name": b64("bob/other"), "lease": own}),
+            ("election/proclaim", {"leader": elected | {"lease": own}}),
+        ):
             with self.subTest(path):
                 self.assertRaisesRegex(Refused, "7, 'etcdserver: permission denied", bob, path, **request)
         for user, reply in (bob, "permission denied"), (ada, "'TTL': 600"):
@@ -252,7 +283,10 @@ class Users(Case):
             with Caller(each.addresses).open("/version") as response:
                 self.assertEqual(response.status, 400)
                 self.assertIn(b"TLS", response.read())
-            until("all are listed", lambda each=each: all(f"https://{address}" in each.ctl("member", "list") for address in each.addresses))
+            until(
+                "all are listed",
+                lambda each=each: all(f"https://{address}" in each.ctl("member", "list") for address in each.addresses),
+            )
             each.ctl("endpoint", "health", "--cluster")
 
 

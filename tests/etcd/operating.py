@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """operating.py KAHUNA [--keys N] [-k NAME]: snapshots, users, quotas, hashes, probes and metrics."""
+
 import argparse
 import contextlib
 import copy
@@ -46,8 +47,16 @@ def real_etcd(snapshot: str = "") -> Iterator[Caller]:
     cluster = EtcdCluster(etcd_program(), 1, flags=["--heartbeat-interval=20", "--election-timeout=200"])
     if snapshot:
         flags = dict(itertools.pairwise(cluster.nodes[0].command()))
-        run(shutil.which("etcdutl") or "etcdctl", "snapshot", "restore", snapshot,
-            *(f"{flag}={flags[flag]}" for flag in ("--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls")))
+        run(
+            shutil.which("etcdutl") or "etcdctl",
+            "snapshot",
+            "restore",
+            snapshot,
+            *(
+                f"{flag}={flags[flag]}"
+                for flag in ("--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls")
+            ),
+        )
     with cluster:
         yield Caller([cluster.endpoints()])
 
@@ -64,11 +73,23 @@ def fill(keyspace: Caller, keys: int, leases: int) -> None:
     together(8, lambda first: [keyspace("lease/grant", ID=1 + i, TTL=3600 + i % 7) for i in range(first, leases, 8)])
     keyspace("lease/grant", ID=-5, TTL=3600)
     for first in range(0, keys, 100):
-        keyspace("kv/txn", success=[put(f"k/{i * 7919 % keys:07}", f"{i} " * (i % 40), lease=(1 + i) % (leases + 1))
-                                    for i in range(first, min(first + 100, keys))])
+        keyspace(
+            "kv/txn",
+            success=[
+                put(f"k/{i * 7919 % keys:07}", f"{i} " * (i % 40), lease=(1 + i) % (leases + 1))
+                for i in range(first, min(first + 100, keys))
+            ],
+        )
     keyspace.put("again", "gone")
     keyspace("kv/compaction", revision=keyspace("kv/deleterange", key="again")["header"]["revision"] - 1)
-    for key, value in ("again", "1"), ("again", "2"), ("\0\xff", "\xff\0"), ("empty", ""), ("large", "x" * 700_000), ("last", ""):
+    for key, value in (
+        ("again", "1"),
+        ("again", "2"),
+        ("\0\xff", "\xff\0"),
+        ("empty", ""),
+        ("large", "x" * 700_000),
+        ("last", ""),
+    ):
         keyspace.put(key, value)
     keyspace.put("negative", lease=-5)
     keyspace("kv/deleterange", key="last")
@@ -98,10 +119,30 @@ def field(number: int, value: bytes) -> bytes:
 
 def grpc(keyspace: Caller, method: str, message: bytes, encoding: str = "identity") -> tuple[int, bytes]:
     """The status and the reply of a call."""
-    done = subprocess.run(["curl", "-sS", "--noproxy", "*", "--http2-prior-knowledge", "-D", "head", "--data-binary", "@-",
-                           "-H", "content-type:application/grpc", "-H", "te:trailers", "-H", f"grpc-encoding:{encoding}",
-                           f"http://{keyspace.addresses[0]}/{method}"], check=True, capture_output=True, timeout=TIMEOUT_S,
-                          input=bytes([encoding != "identity"]) + len(message).to_bytes(4) + message)
+    done = subprocess.run(
+        [
+            "curl",
+            "-sS",
+            "--noproxy",
+            "*",
+            "--http2-prior-knowledge",
+            "-D",
+            "head",
+            "--data-binary",
+            "@-",
+            "-H",
+            "content-type:application/grpc",
+            "-H",
+            "te:trailers",
+            "-H",
+            f"grpc-encoding:{encoding}",
+            f"http://{keyspace.addresses[0]}/{method}",
+        ],
+        check=True,
+        capture_output=True,
+        timeout=TIMEOUT_S,
+        input=bytes([encoding != "identity"]) + len(message).to_bytes(4) + message,
+    )
     return int(re.findall(r"grpc-status: (\d+)", pathlib.Path("head").read_text())[0]), done.stdout[5:]
 
 
@@ -123,9 +164,11 @@ def refusal(keyspace: Caller, path: str, **request: Any) -> str:
 
 def await_range(keyspace: Caller, key: str, outcome: str) -> None:
     """Until each node refuses a read with that text, or serves it if the text is empty."""
+
     def has_outcome(node: int) -> bool:
         text = refusal(keyspace.at(node), "kv/range", key=key)
         return outcome in text if outcome else not text
+
     until(f"every node answers '{outcome}'", lambda: all(map(has_outcome, range(len(keyspace.addresses)))))
 
 
@@ -161,7 +204,9 @@ class Operating(Case):
             self.k("lease/revoke", ID=-5)
             changed, deleted = events(watch, 2)
         self.assertEqual((changed["prev_kv"], deleted["prev_kv"]), (wanted["again"], wanted.pop("negative")))
-        self.assertEqual(changed["kv"], wanted["again"] | {"value": "3", "version": 3, "mod_revision": wanted[None] + 1})
+        self.assertEqual(
+            changed["kv"], wanted["again"] | {"value": "3", "version": 3, "mod_revision": wanted[None] + 1}
+        )
         wanted |= {"again": changed["kv"], None: wanted[None] + 2}
         del wanted[-5]
         with timed("snapshot save"):
@@ -183,7 +228,9 @@ class Operating(Case):
         revision = self.k.json("snapshot", "status", "busy.db")["revision"]
         copy = self.cluster.keyspace()
         self.cluster.cli("import", "busy.db", "--keyspace", copy.name)
-        self.assert_equal_content(content(copy), {None: revision} | {each["key"]: each for each in self.k.pairs(revision=revision)})
+        self.assert_equal_content(
+            content(copy), {None: revision} | {each["key"]: each for each in self.k.pairs(revision=revision)}
+        )
 
     @only_kahuna
     def test_import_refuses_damaged_files_and_used_keyspaces(self) -> None:
@@ -194,15 +241,22 @@ class Operating(Case):
         good = self.save(source, "good.db")
         bare = good[:-32]  # as the file member/snap/db, which has no checksum
         self.assertEqual(hashlib.sha256(bare).digest(), good[-32:])
-        for text, damaged in (("SHA-256 is wrong", good.replace(b"precious", b"previous")), ("end is missing", good[:-1]),
-                              ("end is missing", good[:3 * 4096]), ("first pages are wrong", bare[:24] + bytes(len(bare) - 24)),
-                              ("page is malformed", bare[:3 * 4096] + bytes(len(bare) - 3 * 4096)),
-                              ("not one of etcd", bare.replace(b"key", b"kez")), ("nothing was imported", gzip.compress(good))):
+        for text, damaged in (
+            ("SHA-256 is wrong", good.replace(b"precious", b"previous")),
+            ("end is missing", good[:-1]),
+            ("end is missing", good[: 3 * 4096]),
+            ("first pages are wrong", bare[:24] + bytes(len(bare) - 24)),
+            ("page is malformed", bare[: 3 * 4096] + bytes(len(bare) - 3 * 4096)),
+            ("not one of etcd", bare.replace(b"key", b"kez")),
+            ("nothing was imported", gzip.compress(good)),
+        ):
             with self.subTest(text):
                 pathlib.Path("bad.db").write_bytes(damaged)
                 self.assertIn(text, self.cluster.cli("import", "bad.db", "--keyspace", self.k.name, fails=True))
         self.assertIn("--keyspace", self.cluster.cli("import", "good.db", fails=True))
-        self.assertIn("has keys or history", self.cluster.cli("import", "good.db", "--keyspace", source.name, fails=True))
+        self.assertIn(
+            "has keys or history", self.cluster.cli("import", "good.db", "--keyspace", source.name, fails=True)
+        )
         self.assertIn("precious", self.cluster.cli("import", "good.db", "--dry-run"))
         self.assertEqual(content(self.k), {None: 1})
         pathlib.Path("bare.db").write_bytes(bare)
@@ -219,13 +273,17 @@ class Operating(Case):
             shutil.copy(etcd.directory / "m1/member/snap/db", "killed.db")
         self.assertEqual(self.cluster.run("import", "saved.db", "--dry-run").stderr, "")
         for flags in ["--dry-run"], ["--keyspace", self.k.name, "--timeout", TIMEOUT_S]:
-            self.assertRegex(self.cluster.run("import", "killed.db", *flags).stderr, "warning: .* revision 2.*etcdctl snapshot save")
+            self.assertRegex(
+                self.cluster.run("import", "killed.db", *flags).stderr, "warning: .* revision 2.*etcdctl snapshot save"
+            )
 
     @only_kahuna
     def test_an_imported_lease_expires(self) -> None:
         self.k.put("k", lease=self.k("lease/grant", ID=7, TTL=127)["ID"])
         bare = self.save(self.k, "long.db")[:-32]
-        pathlib.Path("short.db").write_bytes(bare.replace(bytes([8, 7, 16, 127]), bytes([8, 7, 16, 2])))  # now it has 2 s
+        pathlib.Path("short.db").write_bytes(
+            bare.replace(bytes([8, 7, 16, 127]), bytes([8, 7, 16, 2]))
+        )  # now it has 2 s
         self.cluster.cli("import", "short.db", "--keyspace", (copy := self.cluster.keyspace()).name)
         with copy.watch(**ALL, start_revision=3) as watch:
             self.assertEqual(events(watch, 1), [{"type": "DELETE", "kv": {"key": "k", "mod_revision": 3}}])
@@ -260,11 +318,17 @@ class Operating(Case):
         lease = self.k.grant(600)
         self.cluster.cli("quota", "set", "100KiB", "--keyspace", self.k.name)
         self.assertEqual(self.k.ctl("alarm", "list"), "")
-        until("every node has the quota", lambda: all("etcd_server_quota_backend_bytes" in metrics(self.k.at(node))
-                                                      for node in range(3)))
+        until(
+            "every node has the quota",
+            lambda: all("etcd_server_quota_backend_bytes" in metrics(self.k.at(node)) for node in range(3)),
+        )
         self.k.put("large", "x" * 110_000)
         time.sleep(0.2)  # a node trusts the size that it has seen for 100 ms
-        for path, request in [("kv/put", {"key": "k"}), ("kv/txn", {"success": [put("k")]}), ("lease/grant", {"TTL": 60})] * 3:
+        for path, request in [
+            ("kv/put", {"key": "k"}),
+            ("kv/txn", {"success": [put("k")]}),
+            ("lease/grant", {"TTL": 60}),
+        ] * 3:
             self.assertIn("8, 'etcdserver: mvcc: database space exceeded", refusal(self.k, path, **request))
         self.assertRegex(self.k.ctl("alarm", "list"), r"^memberID:\d+ alarm:NOSPACE")
         self.assertIn("alarm:NOSPACE", self.k.ctl("endpoint", "status"))
@@ -284,6 +348,7 @@ class Operating(Case):
     def test_all_nodes_have_one_hash_for_a_revision(self) -> None:
         def hashes(*flags: str) -> set[int]:
             return {each["HashKV"]["hash"] for each in self.k.json("endpoint", "hashkv", *flags)}
+
         revision = self.k("kv/txn", success=[put(f"k{i}", "x" * 12_000) for i in range(100)])["header"]["revision"]
         await_range(self.k, "k", "")
         before = hashes()
@@ -300,34 +365,64 @@ class Operating(Case):
     def test_requests_may_be_compressed_with_gzip(self) -> None:
         def packed(size: int) -> bytes:
             return gzip.compress(field(1, b"k") + field(2, b"x" * size))
+
         self.assertEqual(grpc(self.k, "etcdserverpb.KV/Put", packed(100_000), "gzip")[0], 0)
-        for status, message, encoding in (3, packed(20 << 20), "gzip"), (12, packed(1)[:-3], "gzip"), (12, b"other", "snappy"):
+        for status, message, encoding in (
+            (3, packed(20 << 20), "gzip"),
+            (12, packed(1)[:-3], "gzip"),
+            (12, b"other", "snappy"),
+        ):
             self.assertEqual(grpc(self.k, "etcdserverpb.KV/Put", message, encoding), (status, b""))
         self.assertEqual([(each["version"], each["value"]) for each in self.k.pairs()], [(1, "x" * 100_000)])
 
     @only_kahuna
     def test_metrics_of_etcd_and_of_the_process(self) -> None:
         def puts(found: dict[str, float]) -> float:
-            return sum(value for name, value in found.items() if re.match(r'grpc_server_handled_total.*"Put".*"OK"', name))
+            return sum(
+                value for name, value in found.items() if re.match(r'grpc_server_handled_total.*"Put".*"OK"', name)
+            )
+
         one = self.k.at(0)
         before = metrics(one)
         for key in "aab":
             one.put(key, "x" * 1000)
         after = metrics(one)
         self.assertEqual(puts(after) - puts(before), 3)
-        self.assertEqual([after[f"etcd_{name}"] for name in ("server_has_leader", "debugging_mvcc_keys_total",
-                                                             "debugging_mvcc_current_revision")], [1, 2, 4])
+        self.assertEqual(
+            [
+                after[f"etcd_{name}"]
+                for name in ("server_has_leader", "debugging_mvcc_keys_total", "debugging_mvcc_current_revision")
+            ],
+            [1, 2, 4],
+        )
         for name in "etcd_mvcc_db_total_size_in_bytes", "etcd_network_client_grpc_received_bytes_total":
             self.assertGreaterEqual(after[name] - before[name], 3000, name)
-        for name in ("etcd_disk_wal_fsync_duration_seconds_count", "etcd_server_leader_changes_seen_total",
-                     "etcd_server_proposals_committed_total", "process_cpu_seconds_total", "process_resident_memory_bytes",
-                     "process_start_time_seconds", "process_open_fds", "process_max_fds"):
+        for name in (
+            "etcd_disk_wal_fsync_duration_seconds_count",
+            "etcd_server_leader_changes_seen_total",
+            "etcd_server_proposals_committed_total",
+            "process_cpu_seconds_total",
+            "process_resident_memory_bytes",
+            "process_start_time_seconds",
+            "process_open_fds",
+            "process_max_fds",
+        ):
             self.assertGreater(after[name], 0, name)
-        self.assertLessEqual({"etcd_disk_backend_commit_duration_seconds_bucket", "etcd_network_peer_round_trip_time_seconds_bucket",
-                              "etcd_server_proposals_failed_total", "etcd_server_proposals_pending", "etcd_network_active_peers",
-                              "grpc_server_started_total", "grpc_server_handling_seconds_bucket"},
-                             {name.split("{")[0] for name in after})
-        until("one node leads", lambda: sum(metrics(self.k.at(node))["etcd_server_is_leader"] for node in range(3)) == 1)
+        self.assertLessEqual(
+            {
+                "etcd_disk_backend_commit_duration_seconds_bucket",
+                "etcd_network_peer_round_trip_time_seconds_bucket",
+                "etcd_server_proposals_failed_total",
+                "etcd_server_proposals_pending",
+                "etcd_network_active_peers",
+                "grpc_server_started_total",
+                "grpc_server_handling_seconds_bucket",
+            },
+            {name.split("{")[0] for name in after},
+        )
+        until(
+            "one node leads", lambda: sum(metrics(self.k.at(node))["etcd_server_is_leader"] for node in range(3)) == 1
+        )
 
     def test_serializable_reads_need_no_quorum(self) -> None:
         self.k.put("k", "kept")
@@ -350,13 +445,19 @@ class Operating(Case):
 @only_kahuna
 class Accounts(Case):
     """In a cluster with users. The accounts sign in with certificates, which cost no hash of a password."""
+
     make_cluster = Guarded
 
     def setUp(self) -> None:
         super().setUp()
-        for words in ("user add app --no-password", "role add app", "user grant-role app app",
-                      "role grant-permission app readwrite rw/ --prefix", "role grant-permission app read r/ --prefix",
-                      "role grant-permission app write w/ --prefix"):
+        for words in (
+            "user add app --no-password",
+            "role add app",
+            "user grant-role app app",
+            "role grant-permission app readwrite rw/ --prefix",
+            "role grant-permission app read r/ --prefix",
+            "role grant-permission app write w/ --prefix",
+        ):
             self.k.ctl(*words.split())
         self.app = self.caller("app")
         self.assertIn(DENIED, refusal(self.app, "kv/range", key="r/k"))
@@ -365,11 +466,19 @@ class Accounts(Case):
 
     def caller(self, user: str) -> Caller:
         issue(user, f"/CN={user}", "trusted")
-        return Caller(self.k.addresses, flags=["--cacert=trusted.pem", f"--cert={user}.pem", f"--key={user}.key"], tls=context(user))
+        return Caller(
+            self.k.addresses,
+            flags=["--cacert=trusted.pem", f"--cert={user}.pem", f"--key={user}.key"],
+            tls=context(user),
+        )
 
     def test_top_names_the_keys_of_a_keyspace_only_to_an_administrator(self) -> None:
-        for words in ("user", "add", "viewer", "--no-password"), ("role", "add", "viewer"), ("role", "grant", "viewer", "read", ""), (
-                "user", "grant", "viewer", "viewer"):
+        for words in (
+            ("user", "add", "viewer", "--no-password"),
+            ("role", "add", "viewer"),
+            ("role", "grant", "viewer", "read", ""),
+            ("user", "grant", "viewer", "viewer"),
+        ):
             self.cluster.cli(*words)
         issue("viewer", "/CN=viewer", "trusted")
         viewer = copy.copy(self.cluster)
@@ -382,14 +491,19 @@ class Accounts(Case):
         root, app = self.k, self.app
         self.assertEqual((root.ctl("user", "list"), root.ctl("role", "list")), ("app\nroot\n", "app\n"))
         self.assertEqual(app("auth/user/get", name="app")["roles"], ["app"])
-        self.assertRegex(app.ctl("role", "get", "app"), r"(?s)KV Read:\s+\[r/, r0\).*\[rw/, rw0\).*KV Write:\s+\[rw/, rw0\).*\[w/, w0\)")
-        for text, path, request in (("user name already exists", "user/add", {"name": "app", "options": {"no_password": True}}),
-                                    ("role name already exists", "role/add", {"name": "app"}),
-                                    ("user name not found", "user/get", {"name": "x"}),
-                                    ("role name not found", "user/grant", {"user": "app", "role": "x"}),
-                                    ("permission is not granted", "role/revoke", {"role": "app", "key": "x"}),
-                                    ("invalid auth management", "user/delete", {"name": "root"}),
-                                    ("invalid auth management", "user/revoke", {"name": "root", "role": "root"})):
+        self.assertRegex(
+            app.ctl("role", "get", "app"),
+            r"(?s)KV Read:\s+\[r/, r0\).*\[rw/, rw0\).*KV Write:\s+\[rw/, rw0\).*\[w/, w0\)",
+        )
+        for text, path, request in (
+            ("user name already exists", "user/add", {"name": "app", "options": {"no_password": True}}),
+            ("role name already exists", "role/add", {"name": "app"}),
+            ("user name not found", "user/get", {"name": "x"}),
+            ("role name not found", "user/grant", {"user": "app", "role": "x"}),
+            ("permission is not granted", "role/revoke", {"role": "app", "key": "x"}),
+            ("invalid auth management", "user/delete", {"name": "root"}),
+            ("invalid auth management", "user/revoke", {"name": "root", "role": "root"}),
+        ):
             self.assertIn(text, refusal(root, f"auth/{path}", **request))
             self.assertIn(DENIED, refusal(app, f"auth/{path}", **request))
         self.assertIn(DENIED, refusal(app, "auth/disable"))
@@ -412,18 +526,31 @@ class Accounts(Case):
             app("lease/revoke", ID=own)
             self.assertEqual([each["kv"]["key"] for each in events(watch, 2)], ["rw/k"] * 2)
         revision = root.revision()
-        for path, request in (("kv/range", {"key": "w/k"}), ("kv/range", {"key": "secret", "serializable": True}),
-                              ("kv/range", {"key": "r/", "range_end": "rw0"}), ("kv/range", {"key": "rw/", "range_end": "\0"}),
-                              ("kv/put", {"key": "r/k"}), ("kv/put", {"key": "w/k", "prev_kv": True}),
-                              ("kv/put", {"key": "rw/k", "lease": lease}), ("kv/deleterange", ALL),
-                              ("kv/deleterange", {"key": "w/k", "prev_kv": True}), ("kv/txn", {"compare": [{"key": "secret"}]}),
-                              ("kv/txn", {"failure": [put("secret")]}), ("lease/revoke", {"ID": lease}),
-                              ("lease/timetolive", {"ID": lease, "keys": True}), ("lock/lock", {"name": b64("secret")})):
+        for path, request in (
+            ("kv/range", {"key": "w/k"}),
+            ("kv/range", {"key": "secret", "serializable": True}),
+            ("kv/range", {"key": "r/", "range_end": "rw0"}),
+            ("kv/range", {"key": "rw/", "range_end": "\0"}),
+            ("kv/put", {"key": "r/k"}),
+            ("kv/put", {"key": "w/k", "prev_kv": True}),
+            ("kv/put", {"key": "rw/k", "lease": lease}),
+            ("kv/deleterange", ALL),
+            ("kv/deleterange", {"key": "w/k", "prev_kv": True}),
+            ("kv/txn", {"compare": [{"key": "secret"}]}),
+            ("kv/txn", {"failure": [put("secret")]}),
+            ("lease/revoke", {"ID": lease}),
+            ("lease/timetolive", {"ID": lease, "keys": True}),
+            ("lock/lock", {"name": b64("secret")}),
+        ):
             with self.subTest(path, **request):
                 self.assertIn(DENIED, refusal(app, path, **request))
         with app.stream("watch", {"create_request": {"key": "secret"}}) as replies:
             self.assertIn("permission denied", next(replies)["cancel_reason"])
-        for words in ("snapshot", "save", "denied.db"), ("endpoint", "hashkv"), ("lease", "keep-alive", "--once", f"{lease:x}"):
+        for words in (
+            ("snapshot", "save", "denied.db"),
+            ("endpoint", "hashkv"),
+            ("lease", "keep-alive", "--once", f"{lease:x}"),
+        ):
             self.assertIn("permission denied", app.at(0).ctl(*words, fails=True))
         self.assertEqual(root.revision(), revision)
 
@@ -434,8 +561,14 @@ class Accounts(Case):
         self.assertIn(DENIED, refusal(writer, "auth/role/add", name="r"))
         self.k.ctl("user", "grant-role", "app", "root")
         await_range(self.app, "k", "")
-        self.assertIn(DENIED, refusal(self.app, "maintenance/transfer-leadership",
-                                      targetID=self.k("maintenance/status")["header"]["member_id"]))
+        self.assertIn(
+            DENIED,
+            refusal(
+                self.app,
+                "maintenance/transfer-leadership",
+                targetID=self.k("maintenance/status")["header"]["member_id"],
+            ),
+        )
         self.assertIn(DENIED, refusal(Caller(self.cluster.default.addresses, tls=self.app.tls), "kv/range", key="k"))
         self.app.ctl("auth", "disable")
         await_range(self.app, "k", DENIED)

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """recorded.py KAHUNA: the recorded answers of etcd 3.4.23."""
+
 import contextlib
 import json
 import pathlib
@@ -26,8 +27,11 @@ def path_of(rpc):
 
 def comparable(value):
     if isinstance(value, dict):
-        return {name: sorted(item) if name == "keys" else comparable(item)
-                for name, item in value.items() if name not in SERVERS_OWN}
+        return {
+            name: sorted(item) if name == "keys" else comparable(item)
+            for name, item in value.items()
+            if name not in SERVERS_OWN
+        }
     return [*map(comparable, value)] if isinstance(value, list) else value
 
 
@@ -44,8 +48,11 @@ def in_order_of_sending(lines):
     for line in lines:
         if "stream" in line:
             opened = line["replies"][0]["header"]["revision"]
-            later = [place for place, (_, each) in enumerate(steps)
-                     if each.get("reply", {}).get("header", {}).get("revision", 0) > opened]
+            later = [
+                place
+                for place, (_, each) in enumerate(steps)
+                if each.get("reply", {}).get("header", {}).get("revision", 0) > opened
+            ]
             steps.insert(min(later, default=len(steps)), ("open", line))
         steps.append(("close" if "stream" in line else "call", line))
     return steps

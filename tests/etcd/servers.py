@@ -1,4 +1,5 @@
 """Clusters that serve etcd's protocol, and the base of the test classes."""
+
 import concurrent.futures
 import contextlib
 import itertools
@@ -65,8 +66,12 @@ class Kahuna(Members, Cluster):
     def create(self, *flags, port=None):
         port = port or next(self.spare_ports)
         self.cli("keyspace", "create", f"k{port}", "--port", port, *flags)
-        return Caller([f"127.0.0.1:{port + node * PORTS_OF_NODE}" for node in range(3)], f"k{port}", self.default.flags,
-                      self.default.tls)
+        return Caller(
+            [f"127.0.0.1:{port + node * PORTS_OF_NODE}" for node in range(3)],
+            f"k{port}",
+            self.default.flags,
+            self.default.tls,
+        )
 
 
 class Guarded(Kahuna):
@@ -81,7 +86,10 @@ class Guarded(Kahuna):
             node.flags += certificate_of(node.name)
         write("password", PASSWORD)
         self.client_flags = ["--tls-ca", "trusted.pem", *certificate_of("root")]
-        self.default.flags, self.default.tls = ["--cacert=trusted.pem", "--cert=root.pem", "--key=root.key"], context("root")
+        self.default.flags, self.default.tls = (
+            ["--cacert=trusted.pem", "--cert=root.pem", "--key=root.key"],
+            context("root"),
+        )
 
     def add_user(self, name, right, prefix, keyspace="default"):
         self.cli("user", "add", name, "--new-password-file", "password")
@@ -130,13 +138,16 @@ def meanwhile(step):
 
 class Case(unittest.TestCase):
     """The tests of a class share a cluster. Each has an empty keyspace, `self.k`."""
+
     maxDiff = 4000
     make_cluster = Etcd if IS_ETCD else Kahuna
     flags = ()
 
     @classmethod
     def setUpClass(cls):
-        cls.enterClassContext(contextlib.chdir(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="kahuna-etcd-"))))
+        cls.enterClassContext(
+            contextlib.chdir(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="kahuna-etcd-")))
+        )
         cls.cluster = cls.enterClassContext(cls.make_cluster(*cls.flags))
 
     def setUp(self):

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """statements.py KAHUNA [-k NUMBER]: behaviour that etcd's clients rely on, while all nodes run."""
+
 import json
 import pathlib
 import subprocess
@@ -25,10 +26,19 @@ class Statements(Case):
             self.k.put(key, key.upper())
 
     def txn(self, compares="", then="", otherwise="", **how):
-        return self.k.ctl("txn", given="".join(f"{part}\n\n" if part else "\n" for part in (compares, then, otherwise)), **how)
+        return self.k.ctl(
+            "txn", given="".join(f"{part}\n\n" if part else "\n" for part in (compares, then, otherwise)), **how
+        )
 
     def curl(self, path, **body):
-        return ["curl", "-sSN", "--noproxy", "*", f"http://{self.k.addresses[0]}{path}", *(["-d", json.dumps(body)] if body else [])]
+        return [
+            "curl",
+            "-sSN",
+            "--noproxy",
+            "*",
+            f"http://{self.k.addresses[0]}{path}",
+            *(["-d", json.dumps(body)] if body else []),
+        ]
 
     def test_01_revisions_begin_at_one(self):
         self.assertEqual(self.k.ctl("get", "x"), "")
@@ -42,6 +52,7 @@ class Statements(Case):
                 taken.append(self.k.at(client).put(f"k{client % 40}"))
                 time.sleep(-time.monotonic() % 0.1)  # all clients wake together
             return taken
+
         revisions = sorted(sum(together(64, write), []))
         self.assertEqual(revisions, [*range(2, self.k.revision() + 1)])
 
@@ -58,7 +69,11 @@ class Statements(Case):
     def test_05_ranges_sort_by_bytes(self):
         self.fill("b", "a0", "c", "a/b", "a")
         for node in range(3):
-            for words, keys in (("--prefix", ""), "a a/b a0 b c"), (("a", "c"), "a a/b a0 b"), (("--from-key", "b"), "b c"):
+            for words, keys in (
+                (("--prefix", ""), "a a/b a0 b c"),
+                (("a", "c"), "a a/b a0 b"),
+                (("--from-key", "b"), "b c"),
+            ):
                 self.assertEqual(self.k.at(node).ctl("get", "--keys-only", *words).split(), keys.split())
         odd = ["\0", "a\0", "\x80", "\xff", "\xff\xff", "__kahuna:users"]
         self.k("kv/txn", success=[*map(put, odd)])
@@ -71,7 +86,9 @@ class Statements(Case):
 
     def test_07_sorting_comes_before_the_limit(self):
         self.fill(*"abceda")
-        self.assertEqual(self.k.ctl("get", "--prefix", "", "--sort-by=CREATE", "--order=DESCEND", "--limit=1"), "d\nD\n")
+        self.assertEqual(
+            self.k.ctl("get", "--prefix", "", "--sort-by=CREATE", "--order=DESCEND", "--limit=1"), "d\nD\n"
+        )
 
     def test_08_old_revisions_can_be_read(self):
         self.k.put("k", "old")
@@ -107,7 +124,9 @@ class Statements(Case):
 
     def test_14_compares_come_first_and_ranges_in_their_turn(self):
         nested = {"compare": [{"key": "k", "target": "VERSION", "version": 0}]}
-        replies = self.k("kv/txn", success=[put("k"), {"request_txn": nested}, {"request_range": {"key": "k"}}])["responses"]
+        replies = self.k("kv/txn", success=[put("k"), {"request_txn": nested}, {"request_range": {"key": "k"}}])[
+            "responses"
+        ]
         self.assertTrue(replies[1]["response_txn"]["succeeded"])
         self.assertEqual(replies[2]["response_range"]["kvs"][0]["value"], "v")
 
@@ -121,12 +140,16 @@ class Statements(Case):
     def test_16_a_watch_replays_history(self):
         self.fill(*"bab")
         self.k.ctl("del", "a")
-        self.assertEqual(" ".join(self.spawn("watch", "--rev=2", "--prefix", "").lines(11)), "PUT b B PUT a A PUT b B DELETE a")
+        self.assertEqual(
+            " ".join(self.spawn("watch", "--rev=2", "--prefix", "").lines(11)), "PUT b B PUT a A PUT b B DELETE a"
+        )
 
     def test_17_a_revision_comes_in_one_response(self):
         with self.k.watch(**ALL) as watch:
             self.k("kv/txn", success=[put(key, key * 70_000) for key in "cab"])
-            self.assertTrue([event["kv"]["value"] for event in next(watch)["events"]] == [key * 70_000 for key in "cab"])
+            self.assertTrue(
+                [event["kv"]["value"] for event in next(watch)["events"]] == [key * 70_000 for key in "cab"]
+            )
 
     def test_18_a_watch_can_start_in_the_future(self):
         with self.k.watch(**ALL, start_revision=6) as watch:
@@ -164,7 +187,9 @@ class Statements(Case):
             self.assertEqual((reply["watch_id"], reply["header"]["revision"]), (-1, 1001))
 
     def test_21_a_list_and_a_watch_give_a_later_list(self):
-        with meanwhile(lambda i: self.k.put(f"k{i % 7}", str(i)) if i % 3 else self.k("kv/deleterange", key=f"k{i % 5}")):
+        with meanwhile(
+            lambda i: self.k.put(f"k{i % 7}", str(i)) if i % 3 else self.k("kv/deleterange", key=f"k{i % 5}")
+        ):
             for _ in range(100):
                 first = self.k("kv/range", **ALL)
                 state = {pair["key"]: pair for pair in first.get("kvs", [])}
@@ -205,7 +230,9 @@ class Statements(Case):
             self.k.ctl("put", key, 1, f"--lease={lease:x}")
         with self.k.watch(**ALL, start_revision=5) as watch:
             self.k.ctl("lease", "revoke", f"{lease:x}")
-            self.assertEqual(next(watch)["events"], [{"type": "DELETE", "kv": {"key": key, "mod_revision": 5}} for key in "abc"])
+            self.assertEqual(
+                next(watch)["events"], [{"type": "DELETE", "kv": {"key": key, "mod_revision": 5}} for key in "abc"]
+            )
 
     def test_27_a_revoked_lease_is_gone(self):
         lease = f"{self.k.grant(600):x}"
@@ -238,10 +265,15 @@ class Statements(Case):
             pair, done = self.k.get("n"), 0
             while done < 100:
                 read = {"request_range": {"key": "n"}}
-                reply = self.k("kv/txn", compare=[{"key": "n", "target": "MOD", "mod_revision": pair["mod_revision"]}],
-                               success=[put("n", str(int(pair["value"]) + 1)), read], failure=[read])
+                reply = self.k(
+                    "kv/txn",
+                    compare=[{"key": "n", "target": "MOD", "mod_revision": pair["mod_revision"]}],
+                    success=[put("n", str(int(pair["value"]) + 1)), read],
+                    failure=[read],
+                )
                 pair = reply["responses"][-1]["response_range"]["kvs"][0]
                 done += "succeeded" in reply
+
         self.k.put("n", "0")
         together(8, increment)
         self.assertEqual(self.k.get("n")["value"], "800")
@@ -251,7 +283,9 @@ class Statements(Case):
         until("all are listed", lambda: all("clientURLs" in member for member in one.json("member", "list")["members"]))
         members = {member["clientURLs"][0]: member["ID"] for member in one.json("member", "list")["members"]}
         self.assertCountEqual(members, urls)
-        self.assertCountEqual([each["endpoint"] for each in one.json("endpoint", "health", "--cluster") if each["health"]], urls)
+        self.assertCountEqual(
+            [each["endpoint"] for each in one.json("endpoint", "health", "--cluster") if each["health"]], urls
+        )
         for each in one.json("endpoint", "status", "--cluster"):
             self.assertEqual(each["Status"]["header"]["member_id"], members[each["Endpoint"]])
             self.assertGreater(each["Status"]["dbSize"], 0)
@@ -269,7 +303,9 @@ class Statements(Case):
         self.k.put("k", "")
         reply = json.loads(subprocess.check_output(self.curl("/v3/kv/range", key="aw==")))
         self.assertEqual(reply.pop("header")["revision"], "2")
-        self.assertEqual(reply, {"kvs": [{"key": "aw==", "create_revision": "2", "mod_revision": "2", "version": "1"}], "count": "1"})
+        self.assertEqual(
+            reply, {"kvs": [{"key": "aw==", "create_revision": "2", "mod_revision": "2", "version": "1"}], "count": "1"}
+        )
         versions = json.loads(subprocess.check_output(self.curl("/version")))
         for name in "etcdserver", "etcdcluster":
             self.assertRegex(versions[name], r"^\d+\.\d+\.\d+$")
@@ -315,7 +351,10 @@ class Statements(Case):
             for done in range(0, 1000, 100):
                 self.k("kv/deleterange", key=keys[done + 50])
                 page = self.k("kv/range", key=start, range_end="0", limit=100, revision=revision)
-                self.assertEqual([(pair["key"], pair["value"]) for pair in page["kvs"]], [(key, "v") for key in keys[done:done + 100]])
+                self.assertEqual(
+                    [(pair["key"], pair["value"]) for pair in page["kvs"]],
+                    [(key, "v") for key in keys[done : done + 100]],
+                )
                 self.assertEqual(page["count"], 1000 - done)
                 start = page["kvs"][-1]["key"] + "\0"
 
@@ -324,6 +363,7 @@ class Statements(Case):
             key = self.k("lock/lock", name=b64("l"), lease=self.k.grant(600))["key"]
             self.k.put("n", self.k.get("n")["value"] + "x")
             self.k("lock/unlock", key=key)
+
         self.k.put("n", "x")
         together(9, work)
         self.assertEqual([pair["value"] for pair in self.k.pairs()], ["x" * 10])
@@ -343,17 +383,33 @@ class Statements(Case):
     @only_kahuna
     def test_bad_json_is_refused_with_a_cause(self):
         deep = '{"success":[{"request_txn":' * 2000 + "{}" + "}]}" * 2000
-        wrong = {"put": ["{", "[]", "\0", '{"key":"*"}', '{"key":7}', '{"key":"aw==","lease":"x"}', '{"key":"aw==","lease":1.5}',
-                         '{"key":"aw==","lease":"9223372036854775808"}', json.dumps({"key": b64("k" * 9000)})],
-                 "range": ['{"key":"aw==","sort_order":"UP"}', '{"key":"aw==","sort_target":9}'],
-                 "txn": [deep, '{"success":[{}]}', '{"success":7}', '{"compare":[{"key":"aw==","target":9}]}']}
+        wrong = {
+            "put": [
+                "{",
+                "[]",
+                "\0",
+                '{"key":"*"}',
+                '{"key":7}',
+                '{"key":"aw==","lease":"x"}',
+                '{"key":"aw==","lease":1.5}',
+                '{"key":"aw==","lease":"9223372036854775808"}',
+                json.dumps({"key": b64("k" * 9000)}),
+            ],
+            "range": ['{"key":"aw==","sort_order":"UP"}', '{"key":"aw==","sort_target":9}'],
+            "txn": [deep, '{"success":[{}]}', '{"success":7}', '{"compare":[{"key":"aw==","target":9}]}'],
+        }
         for verb, bodies in wrong.items():
             for body in bodies:
                 with self.subTest(body[:60]), self.k.open(f"/v3/kv/{verb}", body) as response:
                     reply = json.load(response)
                     self.assertEqual((response.status, reply["code"], reply["error"]), (400, 3, reply["message"]))
                     self.assertTrue(reply["message"])
-        for path, status in ("/v2/keys", 404), ("/v3/kv/none", 404), ("/v3/cluster/member/add", 501), ("/v3beta/kv/txn", 200):
+        for path, status in (
+            ("/v2/keys", 404),
+            ("/v3/kv/none", 404),
+            ("/v3/cluster/member/add", 501),
+            ("/v3beta/kv/txn", 200),
+        ):
             with self.subTest(path), self.k.open(path, '{"unknown":1}') as response:
                 self.assertEqual(response.status, status)
         self.assertEqual(self.k.revision(), 1)

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """api.py KAHUNA: kahuna.v1 as JSON over HTTP, on three nodes. tests/clients has it over gRPC."""
+
 import base64
 import concurrent.futures
 import gzip
@@ -82,7 +83,9 @@ class Keys(Case):
     def test_left_out_means_durable_and_newest(self):
         first = put("plain", "1")
         put("plain", "2", node=1)
-        self.assertEqual([get("plain", node=2), get("plain", revision=0), get("plain", ephemeral=True)], ["2", "1", None])
+        self.assertEqual(
+            [get("plain", node=2), get("plain", revision=0), get("plain", ephemeral=True)], ["2", "1", None]
+        )
         self.assertEqual(first["revision"], "0")
         self.assertEqual(send("/v1/keys/plain", None, verb="GET")[1], b"2")
         call("Keys/Delete", key="plain")
@@ -122,8 +125,12 @@ class Keys(Case):
             entries += page["entries"]
         self.assertEqual([each["key"] for each in entries], [f"page/{number}/k" for number in range(7)])
         polled = call("Keys/Poll", key="page/", prefix=True, after_version=version, wait_ms=30_000)
-        self.assertEqual([(each["type"], each["entry"]["key"]) for each in polled["events"]], [("TYPE_DELETE", "page/6/k")])
-        self.assertNotIn("events", call("Keys/Poll", node=2, key="page/", prefix=True, token=polled["token"], wait_ms=50))
+        self.assertEqual(
+            [(each["type"], each["entry"]["key"]) for each in polled["events"]], [("TYPE_DELETE", "page/6/k")]
+        )
+        self.assertNotIn(
+            "events", call("Keys/Poll", node=2, key="page/", prefix=True, token=polled["token"], wait_ms=50)
+        )
         self.fails("invalid_argument", call, "Keys/Poll", key="page/", after_version=version + "0", says="future")
         token = call("Keys/List", prefix="page/", limit=1, keys_only=True)["nextPageToken"]
         self.fails("invalid_argument", call, "Keys/List", prefix="other/", page_token=token)
@@ -163,10 +170,12 @@ class RequestIds(Case):
 
     def test_a_request_may_be_compressed_with_gzip(self) -> None:
         plain = json.dumps({"key": "packed", "value": b64("v" * 100_000)}).encode()
-        for body, encoding, status, text in [(gzip.compress(plain), "gzip", 200, b"revision"),
-                                             (gzip.compress(plain)[:-3], "gzip", 400, b"damaged"),
-                                             (gzip.compress(plain + b" " * (5 << 20)), "gzip", 400, b"4 MiB"),
-                                             (plain, "br", 501, b"only with gzip")]:
+        for body, encoding, status, text in [
+            (gzip.compress(plain), "gzip", 200, b"revision"),
+            (gzip.compress(plain)[:-3], "gzip", 400, b"damaged"),
+            (gzip.compress(plain + b" " * (5 << 20)), "gzip", 400, b"4 MiB"),
+            (plain, "br", 501, b"only with gzip"),
+        ]:
             answer = send("/kahuna.v1.Keys/Put", body, content_encoding=encoding)
             self.assertEqual(answer[0], status)
             self.assertIn(text, answer[1])
@@ -193,6 +202,7 @@ class RequestIds(Case):
                 return self.assertEqual(call("Keys/Add", key="old/sum", request_id=old)["value"], "1")
             except Failure as failure:
                 return failure
+
         failure = until("the reply is no longer recent", refusal)
         self.assertEqual((failure.code, failure.outcome), ("unknown", "id-too-old"))
         self.assertEqual(CLUSTER.run("get", "old/sum").stdout.strip(), "1")
@@ -223,7 +233,9 @@ class LeasesAndLocks(Case):
         self.fails("failed_precondition", call, "Locks/Acquire", name="queue", wait_ms=50)
         self.fails("invalid_argument", call, "Locks/Release", name="queue", says="owner")
         with concurrent.futures.ThreadPoolExecutor() as pool:
-            waiters = [pool.submit(call, "Locks/Acquire", node, name="queue", shared=True, wait_ms=50_000) for node in (1, 2)]
+            waiters = [
+                pool.submit(call, "Locks/Acquire", node, name="queue", shared=True, wait_ms=50_000) for node in (1, 2)
+            ]
             self.await_waiters("queue", 2)
             leader = pool.submit(call, "Elections/Leader", name="queue", known_token=first["token"], wait_ms=50_000)
             call("Locks/Renew", name="queue", owner=first["owner"])
@@ -250,8 +262,10 @@ class LeasesAndLocks(Case):
         body = b'{"name":"left","owner":"gone","waitMs":60000}'
         for port in PORTS:
             with socket.create_connection(("127.0.0.1", port)) as connection:
-                connection.sendall(b"POST /kahuna.v1.Locks/Acquire HTTP/1.1\r\nhost: localhost\r\n"
-                                   b"content-type: application/json\r\ncontent-length: %d\r\n\r\n%s" % (len(body), body))
+                connection.sendall(
+                    b"POST /kahuna.v1.Locks/Acquire HTTP/1.1\r\nhost: localhost\r\n"
+                    b"content-type: application/json\r\ncontent-length: %d\r\n\r\n%s" % (len(body), body)
+                )
                 self.await_waiters("left", 1)
             self.await_waiters("left", 0)
         call("Locks/Release", name="left", owner=holder["owner"])
@@ -289,8 +303,11 @@ class LeasesAndLocks(Case):
 
 class Transactions(Case):
     def test_one_request(self):
-        request = {"conditions": [{"key": "run/a", "exists": False}], "then": [put_step("run/a", "1"), put_step("far/a", "1")],
-                   "otherwise": [{"get": "run/a"}, {"delete": "far/a"}, {"get": "run/none"}]}
+        request = {
+            "conditions": [{"key": "run/a", "exists": False}],
+            "then": [put_step("run/a", "1"), put_step("far/a", "1")],
+            "otherwise": [{"get": "run/a"}, {"delete": "far/a"}, {"get": "run/none"}],
+        }
         self.assertTrue(call("Transactions/Run", **request)["succeeded"])
         ran = call("Transactions/Run", **request)
         self.assertEqual((ran["succeeded"], [each["found"] for each in ran["results"]]), (False, [True, True, False]))
@@ -303,7 +320,9 @@ class Transactions(Case):
             states = [call("Transactions/Read", node, keys=[f"{name}/a", f"{name}-b/b"])["state"] for node in (0, 1)]
             call("Transactions/Commit", 2, states=states[:1], writes=[put_step(f"{name}/a", "1")], **isolation)
             second = {"states": states[1:], "writes": [put_step(f"{name}-b/b", "1")], **isolation}
-            call("Transactions/Commit", **second) if isolation else self.fails("aborted", call, "Transactions/Commit", **second)
+            call("Transactions/Commit", **second) if isolation else self.fails(
+                "aborted", call, "Transactions/Commit", **second
+            )
 
     def test_a_new_key_in_a_range_is_a_conflict(self):
         put("range/1", "1")
@@ -328,15 +347,21 @@ class Transactions(Case):
         read = call("Transactions/Read", keys=[key], **fields)
         self.assertFalse(read["holdsLocks"])
         put(key, "other")
-        self.fails("aborted", call, "Transactions/Commit", states=[read["state"]], writes=[put_step(key, "")], says=f"'{key}'")
+        self.fails(
+            "aborted", call, "Transactions/Commit", states=[read["state"]], writes=[put_step(key, "")], says=f"'{key}'"
+        )
         return {"states": [read["state"]]}
 
     def test_a_retry_locks_its_keys_until_any_node_ends_it(self) -> None:
         for end in "Rollback", "Commit":
             key = f"claimed-{end}/k"
-            read = call("Transactions/Read", keys=[key], queue=True, retry=self.lose(key, queue=True) | {"writtenKeys": [key]})
+            read = call(
+                "Transactions/Read", keys=[key], queue=True, retry=self.lose(key, queue=True) | {"writtenKeys": [key]}
+            )
             read = call("Transactions/Read", 1, keys=[key], queue=True, state=read["state"])
-            self.assertEqual((read["queues"], read["holdsLocks"], read["entries"][0]["value"]), (True, True, b64("other")))
+            self.assertEqual(
+                (read["queues"], read["holdsLocks"], read["entries"][0]["value"]), (True, True, b64("other"))
+            )
             call(f"Transactions/{end}", 2, states=[read["state"]])
         self.fails("invalid_argument", call, "Transactions/Rollback", says="states")
 
@@ -346,8 +371,12 @@ class Transactions(Case):
         put("starved-later/k", "")
         second = call("Transactions/Read", 1, keys=["starved-later/k"], state=first["state"])
         self.assertEqual((first["holdsLocks"], second.get("entries", [])), (True, []))
-        call("Transactions/Commit", states=[first["state"], second["state"]], writes=[put_step("starved/k", "")],
-             isolation="ISOLATION_SNAPSHOT")
+        call(
+            "Transactions/Commit",
+            states=[first["state"], second["state"]],
+            writes=[put_step("starved/k", "")],
+            isolation="ISOLATION_SNAPSHOT",
+        )
 
     def test_a_queued_read_keeps_the_snapshot_if_an_earlier_read_has_changed(self) -> None:
         first = call("Transactions/Read", keys=["stale-a/k"], queue=True)
@@ -355,7 +384,14 @@ class Transactions(Case):
         self.lose("stale-b/k", queue=True)
         second = call("Transactions/Read", 1, keys=["stale-b/k"], queue=True, state=first["state"])
         self.assertEqual((second["holdsLocks"], second.get("entries", [])), (False, []))
-        self.fails("aborted", call, "Transactions/Commit", states=[second["state"]], writes=[put_step("never", "")], says="'stale-")
+        self.fails(
+            "aborted",
+            call,
+            "Transactions/Commit",
+            states=[second["state"]],
+            writes=[put_step("never", "")],
+            says="'stale-",
+        )
 
     def test_wrong_states_are_refused(self):
         one, other = (call("Transactions/Read", keys=["a", "b"])["state"] for _ in range(2))
@@ -369,7 +405,13 @@ class Transactions(Case):
             for reads, isolation in (0, 0), (1, 0), (1, 1):
                 states = [call("Transactions/Read", keys=["fenced"])["state"]] * reads
                 try:
-                    results.append(bool(call("Transactions/Commit", states=states, writes=[step], fences=[fence], isolation=isolation)))
+                    results.append(
+                        bool(
+                            call(
+                                "Transactions/Commit", states=states, writes=[step], fences=[fence], isolation=isolation
+                            )
+                        )
+                    )
                 except Failure as failure:
                     results.append(failure.code != "failed_precondition")
             return results
@@ -389,7 +431,11 @@ class Transactions(Case):
 
     def test_each_sharer_has_a_fence_of_its_own(self) -> None:
         def commit(key: str, *holds: dict[str, str], lock: str = "sharers") -> None:
-            call("Transactions/Commit", writes=[put_step(key, "")], fences=[{"lock": lock, "token": each["token"]} for each in holds])
+            call(
+                "Transactions/Commit",
+                writes=[put_step(key, "")],
+                fences=[{"lock": lock, "token": each["token"]} for each in holds],
+            )
 
         first, second, last = (call("Locks/Acquire", name="sharers", shared=True, ttl_ms=600_000) for _ in range(3))
         call("Locks/Release", name="sharers", owner=last["owner"])
@@ -401,37 +447,69 @@ class Transactions(Case):
     def test_a_script_lists_keys_whatever_their_values(self):
         for number in range(34):
             put(f"heavy/{number}", "v" * (1 << 20))
-        for script in "let all = get keys by bucket heavy", "let all = scan keys by prefix heavy", \
-                      "let all = get keys by bucket heavy set 'heavy/0' 1":
+        for script in (
+            "let all = get keys by bucket heavy",
+            "let all = scan keys by prefix heavy",
+            "let all = get keys by bucket heavy set 'heavy/0' 1",
+        ):
             self.assertEqual(call("Scripts/Run", script=script + " return count(all)")["values"][0]["value"], b64("34"))
 
     def test_large_transactions(self):
         keys = [f"bulk/{number}" for number in range(5000)]
-        self.assertTrue(call("Transactions/Run", then=[put_step(key, "a" * 900) for key in keys], request_id=request_id())["succeeded"])
+        self.assertTrue(
+            call("Transactions/Run", then=[put_step(key, "a" * 900) for key in keys], request_id=request_id())[
+                "succeeded"
+            ]
+        )
         first = call("Transactions/Read", keys=keys[:2500])
         second = call("Transactions/Read", 1, keys=keys[2500:], state=first["baseState"])
         self.assertEqual(len(first["entries"] + second["entries"]), len(keys))
         put(keys[-1], "changed")
-        self.fails("aborted", call, "Transactions/Commit", states=[first["state"], second["state"]], writes=[put_step(keys[0], "b")])
+        self.fails(
+            "aborted",
+            call,
+            "Transactions/Commit",
+            states=[first["state"], second["state"]],
+            writes=[put_step(keys[0], "b")],
+        )
         self.fails("invalid_argument", call, "Transactions/Run", then=[{"delete": keys[0]}] * 100_001, says="100000")
         self.assertEqual(get(keys[0]), "a" * 900)
         self.assertEqual(len(call("Transactions/Run", then=[{"get": "bulk/none"}] * 100_000)["results"]), 100_000)
-        call("Scripts/Run", script="let all = get keys by bucket bulk for k in all do delete (k) end", request_id=request_id())
+        call(
+            "Scripts/Run",
+            script="let all = get keys by bucket bulk for k in all do delete (k) end",
+            request_id=request_id(),
+        )
         self.assertNotIn("entries", call("Transactions/Read", range={"bucket": "bulk"}))
 
     def test_scripts(self):
-        ran = call("Scripts/Run", script="return [@a + @b, 2]", parameters=[{"name": "a", "value": "x"}, {"name": "@b", "value": "y"}])
+        ran = call(
+            "Scripts/Run",
+            script="return [@a + @b, 2]",
+            parameters=[{"name": "a", "value": "x"}, {"name": "@b", "value": "y"}],
+        )
         self.assertEqual([each.get("value") for each in ran["values"]], [b64("xy"), b64("2")])
         self.assertFalse(call("Scripts/Run", script="get nothing")["succeeded"])
         self.assertIn("Write (k)", call("Scripts/Run", script="let k = 'a' set k 1")["warning"])
         call("Sequences/Create", name="orders")
-        order = {"script": "let id = next orders set ('order/' + to_string(id)) 'tea' return id", "request_id": request_id()}
-        self.assertEqual([call("Scripts/Run", node, **order)["values"][0]["value"] for node in range(3)], [b64("1")] * 3)
+        order = {
+            "script": "let id = next orders set ('order/' + to_string(id)) 'tea' return id",
+            "request_id": request_id(),
+        }
+        self.assertEqual(
+            [call("Scripts/Run", node, **order)["values"][0]["value"] for node in range(3)], [b64("1")] * 3
+        )
         self.assertEqual([each["key"] for each in call("Keys/List", prefix="order/")["entries"]], ["order/1"])
         self.fails("failed_precondition", call, "Scripts/Run", script="get ('__kahuna:' + 'roster')", says="reserved")
         self.fails("failed_precondition", call, "Scripts/Run", script="throw 'sold out'", says="sold out")
         self.fails("invalid_argument", call, "Scripts/Run", script="if {", says="line 1", reason="syntax")
-        self.fails("failed_precondition", call, "Scripts/Run", script="throw 'Syntax error in the order'", reason="script-failed")
+        self.fails(
+            "failed_precondition",
+            call,
+            "Scripts/Run",
+            script="throw 'Syntax error in the order'",
+            reason="script-failed",
+        )
 
     def test_failures_keep_their_reasons_at_every_node(self) -> None:
         call("Sequences/Create", name="short", max=1, gapless=True)
@@ -447,13 +525,21 @@ class Transactions(Case):
 
         def holds(name: str, end: str) -> bool:
             keys = [f"{name}/read", f"{name}-shared/k", f"{name}-range/k"]
-            read = call("Transactions/Read", takeLocks=[{"key": keys[1], "shared": True}, {"range": {"bucket": f"{name}-range"}}])
+            read = call(
+                "Transactions/Read",
+                takeLocks=[{"key": keys[1], "shared": True}, {"range": {"bucket": f"{name}-range"}}],
+            )
             read = call("Transactions/Read", 1, state=read["state"], keys=keys[:1], locks=True)
             self.assertTrue(read["holdsLocks"] and read["renews"])
             call("Transactions/Renew", 2, states=[read["state"]])
             if not all(map(is_locked, keys)):
                 return False  # the locks have expired on a busy machine
-            call(f"Transactions/{end}", 2, states=[read["state"]], **{"writes": [put_step(keys[0], "")]} if end == "Commit" else {})
+            call(
+                f"Transactions/{end}",
+                2,
+                states=[read["state"]],
+                **{"writes": [put_step(keys[0], "")]} if end == "Commit" else {},
+            )
             return not any(map(is_locked, keys))
 
         for end in "Commit", "Rollback":
@@ -464,13 +550,30 @@ class Transactions(Case):
             first = call("Transactions/Read", keys=["before/k"])
             put("before/k", "")
             second = call("Transactions/Read", 1, state=first["state"], keys=["before/k", "after/k"], locks=True)
-            self.fails("aborted", call, "Transactions/Commit", states=[second["state"]], writes=writes, reason="conflict")
+            self.fails(
+                "aborted", call, "Transactions/Commit", states=[second["state"]], writes=writes, reason="conflict"
+            )
 
     def test_a_read_only_transaction_neither_locks_nor_writes(self) -> None:
         read = call("Transactions/Read", keys=["only/k"], readOnly=True, queue=True, retry=self.lose("only/k"))
         self.assertFalse(read["queues"] or read["holdsLocks"])
-        self.fails("invalid_argument", call, "Transactions/Read", state=read["state"], keys=["k"], locks=True, reason="read-only")
-        self.fails("invalid_argument", call, "Transactions/Commit", states=[read["state"]], writes=[{"delete": "k"}], reason="read-only")
+        self.fails(
+            "invalid_argument",
+            call,
+            "Transactions/Read",
+            state=read["state"],
+            keys=["k"],
+            locks=True,
+            reason="read-only",
+        )
+        self.fails(
+            "invalid_argument",
+            call,
+            "Transactions/Commit",
+            states=[read["state"]],
+            writes=[{"delete": "k"}],
+            reason="read-only",
+        )
 
     def test_a_commit_writes_under_a_lease_and_keeps_a_time_to_live(self) -> None:
         lease = call("Leases/Grant", ttlMs=600_000)["lease"]
@@ -485,32 +588,55 @@ class Transactions(Case):
         until("the keys end", lambda: all(get(key) is None for key in keys))
         self.assertEqual(call("Transactions/Commit", 1, **commit)["version"], version)
         self.fails("not_found", call, "Transactions/Commit", writes=writes, reason="lease-ended")
-        self.fails("invalid_argument", call, "Transactions/Commit", writes=[{"put": {"key": "k", "keepTtl": True, "ttlMs": 1}}])
+        self.fails(
+            "invalid_argument", call, "Transactions/Commit", writes=[{"put": {"key": "k", "keepTtl": True, "ttlMs": 1}}]
+        )
         self.fails("invalid_argument", call, "Transactions/Run", then=writes, says="Transactions/Commit")
 
 
 class Protocol(Case):
     def test_wrong_requests_name_their_fault(self):
-        for fields, says in [({"ifAbsnet": True}, "if_absent"), ({"ttlMs": 1, "ttl_ms": 1}, "twice"), ({"ttl_ms": 0}, "1 to"),
-                             ({"ttl_ms": "soon"}, "whole number"), ({"value": "not base64!"}, "base64"), ({"lease": ""}, "lease"),
-                             ({"if_absent": True, "if_exists": True}, ""), ({"key": ""}, "key"), ({"key": "__kahuna:roster"}, "")]:
+        for fields, says in [
+            ({"ifAbsnet": True}, "if_absent"),
+            ({"ttlMs": 1, "ttl_ms": 1}, "twice"),
+            ({"ttl_ms": 0}, "1 to"),
+            ({"ttl_ms": "soon"}, "whole number"),
+            ({"value": "not base64!"}, "base64"),
+            ({"lease": ""}, "lease"),
+            ({"if_absent": True, "if_exists": True}, ""),
+            ({"key": ""}, "key"),
+            ({"key": "__kahuna:roster"}, ""),
+        ]:
             self.fails("invalid_argument", call, "Keys/Put", **{"key": "wrong"} | fields, says=says)
         self.assertIsNone(get("wrong"))
         self.fails("invalid_argument", put, "wrong", "v" * (1 << 20) + "v")
         path = "/kahuna.v1.Keys/Put"
         self.assertEqual(
-            [send(path, "{")[0], send(path, "{}", content_type="text/plain")[0], send(path, None, verb="GET")[0],
-             send(path + "s", "{}")[0], send(path, b"\x0a\x01a\x60\x01", content_type="application/proto")[0],
-             send("/kahuna.v1.Keys/Watch", "{}")[0], send(path, " " * (5 << 20))[0]], [400, 415, 405, 404, 400, 501, 400])
+            [
+                send(path, "{")[0],
+                send(path, "{}", content_type="text/plain")[0],
+                send(path, None, verb="GET")[0],
+                send(path + "s", "{}")[0],
+                send(path, b"\x0a\x01a\x60\x01", content_type="application/proto")[0],
+                send("/kahuna.v1.Keys/Watch", "{}")[0],
+                send(path, " " * (5 << 20))[0],
+            ],
+            [400, 415, 405, 404, 400, 501, 400],
+        )
 
     def test_the_openapi_document_has_every_method_and_message(self):
         text = send("/v1/openapi.json", None, verb="GET")[1].decode()
         document, proto = json.loads(text), (ROOT / "kahuna/gateway/grpc/proto/kahuna_v1.proto").read_text()
-        methods = [f"/kahuna.v1.{service}/{method}" for service, body in re.findall(r"(?s)service (\w+) \{(.*?)\n\}", proto)
-                   for method in re.findall(r"rpc (\w+)\(\w+\) returns \(\w+\)", body)]
+        methods = [
+            f"/kahuna.v1.{service}/{method}"
+            for service, body in re.findall(r"(?s)service (\w+) \{(.*?)\n\}", proto)
+            for method in re.findall(r"rpc (\w+)\(\w+\) returns \(\w+\)", body)
+        ]
         self.assertEqual(sorted(methods), sorted(path for path in document["paths"] if path.startswith("/kahuna")))
         self.assertTrue(all(document["paths"][path]["post"]["description"] for path in methods))
-        self.assertLessEqual(set(re.findall(r'"#/components/schemas/([^"]+)"', text)), set(document["components"]["schemas"]))
+        self.assertLessEqual(
+            set(re.findall(r'"#/components/schemas/([^"]+)"', text)), set(document["components"]["schemas"])
+        )
 
     def test_the_manual_is_right(self):
         examples = re.findall(r"(?s)```sh\n(.*?)```", (ROOT / "docs/reference/api.md").read_text())

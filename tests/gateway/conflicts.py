@@ -80,7 +80,9 @@ class Conflicts(unittest.TestCase):
     def swaps(self, node: int, key: str, entry: Any, ephemeral: bool = False) -> bool:
         conditions = [{"key": key, "version": entry["version"]}]
         then = [{"put": {"key": key, "value": encoded(number_in(entry) + 1)}}]
-        return bool(self.call(node, "Transactions/Run", conditions=conditions, then=then, ephemeral=ephemeral)["succeeded"])
+        return bool(
+            self.call(node, "Transactions/Run", conditions=conditions, then=then, ephemeral=ephemeral)["succeeded"]
+        )
 
     def test_a_condition_on_a_version_fails_only_after_a_write(self) -> None:
         for how, ephemeral, i in itertools.product(("get", "list", "plan"), (False, True), range(6)):
@@ -119,7 +121,9 @@ class Conflicts(unittest.TestCase):
 
         for number, (meet, outcome) in enumerate([(len, COMMITTED), (write, ABORTED), (lock_and_roll_back, ABORTED)]):
             session = Session(port, conflictPolicy=1)
-            self.assertEqual(session.type_of("try-acquire-exclusive-lock", key=f"yields{number}", expiresMs=60_000), LOCKED)
+            self.assertEqual(
+                session.type_of("try-acquire-exclusive-lock", key=f"yields{number}", expiresMs=60_000), LOCKED
+            )
             self.assertEqual(session.type_of("try-set", key=f"other{number}", value=encoded(1)), SET)
             self.assertEqual(session.type_of("try-acquire-prefix-lock", key="bucket", expiresMs=60_000), ERRORED)
             meet(f"yields{number}")

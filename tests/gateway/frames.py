@@ -5,6 +5,7 @@
 
 KAHUNA is the program.
 """
+
 import base64
 import http.client
 import json
@@ -38,7 +39,7 @@ class Watch:
     def frame(self):
         line = self.line()
         assert line.startswith("data: "), line
-        return json.loads(line[len("data: "):])
+        return json.loads(line[len("data: ") :])
 
     def event(self):
         frame = self.frame()
@@ -63,7 +64,9 @@ def run(ports):
     one = Watch(ports[1], scopeValue="w/a", durability=1)
     for watch in (all_keys, some, one):
         opened = watch.frame()
-        assert (opened["frame"], opened["type"], opened["partitionId"]) == (OPENED, GOT, -1) and opened["partitions"], opened
+        assert (opened["frame"], opened["type"], opened["partitionId"]) == (OPENED, GOT, -1) and opened["partitions"], (
+            opened
+        )
     for key in ("w/a", "w/b", "w/c/deep", "w/d"):
         put(key, "1")
     assert post(ports[2], "try-delete", key="w/b")["type"] == 4
@@ -71,8 +74,13 @@ def run(ports):
 
     # Keys of several buckets come in any order.
     assert sorted(all_keys.event() for _ in range(6)) == [
-        ("w/a", 0, 0, "1"), ("w/a", 0, 1, ""), ("w/b", 0, 0, "1"), ("w/b", 1, 1, None), ("w/c/deep", 0, 0, "1"),
-        ("w/d", 0, 0, "1")]
+        ("w/a", 0, 0, "1"),
+        ("w/a", 0, 1, ""),
+        ("w/b", 0, 0, "1"),
+        ("w/b", 1, 1, None),
+        ("w/c/deep", 0, 0, "1"),
+        ("w/d", 0, 0, "1"),
+    ]
     assert [some.event() for _ in range(2)] == [("w/b", 0, 0, None), ("w/b", 1, 1, None)]
     assert [one.event() for _ in range(2)] == [("w/a", 0, 0, "1"), ("w/a", 0, 1, "")]
 
@@ -80,8 +88,11 @@ def run(ports):
     assert again.frame()["frame"] == OPENED
     assert [again.event() for _ in range(2)] == [("w/a", 0, 0, "1"), ("w/a", 0, 1, "")]
 
-    for body, why in (({"scopeValue": "w/a", "durability": 0}, ON_EPHEMERAL), ({"scopeValue": ""}, INVALID),
-                      ({"scopeValue": "w/a", "scopeKind": 7}, INVALID)):
+    for body, why in (
+        ({"scopeValue": "w/a", "durability": 0}, ON_EPHEMERAL),
+        ({"scopeValue": ""}, INVALID),
+        ({"scopeValue": "w/a", "scopeKind": 7}, INVALID),
+    ):
         refused = Watch(ports[0], **body)
         frame = refused.frame()
         assert (frame["frame"], frame["type"]) == (REFUSED, why), frame
@@ -94,7 +105,9 @@ def run(ports):
 
 
 def main():
-    with Cluster(sys.argv[1], protocols=["http"], first_port=int(sys.argv[2]) if len(sys.argv) > 2 else None) as cluster:
+    with Cluster(
+        sys.argv[1], protocols=["http"], first_port=int(sys.argv[2]) if len(sys.argv) > 2 else None
+    ) as cluster:
         run(cluster.ports("http"))
 
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """grpc_calls.py KAHUNA FOLDER [FIRST_PORT]: runs grpc.js against one node. Its npm packages are installed into FOLDER."""
+
 import pathlib
 import sys
 

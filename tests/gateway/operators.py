@@ -5,6 +5,7 @@
 
 KAHUNA is the program, DEPLOY the folder whose dashboard and alert rules must name metrics that there are.
 """
+
 import collections
 import contextlib
 import json
@@ -19,7 +20,7 @@ import urllib.request
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import TIMEOUT_S, Cluster, spawn, until
 
-SAMPLE = re.compile(r'([a-z_]+)(?:\{(.*)\})? ([0-9.e+-]+)')
+SAMPLE = re.compile(r"([a-z_]+)(?:\{(.*)\})? ([0-9.e+-]+)")
 LABEL = re.compile(r'([a-z]+)="((?:[^"\\]|\\.)*)"')
 
 
@@ -84,15 +85,23 @@ def compare_under_load(cluster, up):
         return shown
 
     def roles(nodes):
-        return {name: (sum(each["role"] == "leader" for each in status["partitions"]),
-                       sum(peer["connected"] for peer in status["peers"])) for name, status in nodes.items()}
+        return {
+            name: (
+                sum(each["role"] == "leader" for each in status["partitions"]),
+                sum(peer["connected"] for peer in status["peers"]),
+            )
+            for name, status in nodes.items()
+        }
 
     def roles_agree():
         status = by_name(json.loads(subprocess.check_output([cluster.program, "status", *connect])))
-        scraped = {name: (total([port], "kahuna_partitions", role="leader"), total([port], "kahuna_peer_connected"))
-                   for name, port in zip(names, ports)}
-        return (roles(status) == roles(dashboard()) == scraped
-                and sum(leads for leads, _ in scraped.values()) == len(status["n1"]["partitions"]))
+        scraped = {
+            name: (total([port], "kahuna_partitions", role="leader"), total([port], "kahuna_peer_connected"))
+            for name, port in zip(names, ports)
+        }
+        return roles(status) == roles(dashboard()) == scraped and sum(leads for leads, _ in scraped.values()) == len(
+            status["n1"]["partitions"]
+        )
 
     def requests(**labels):
         return total(ports, "kahuna_request_duration_seconds_count", protocol="native", outcome="ok", **labels)
@@ -105,7 +114,9 @@ def compare_under_load(cluster, up):
         # Leaders may move between two looks.
         until("status, dashboard and /metrics agree on leaders and peers", roles_agree)
         least = requests()
-        shown = sum(each["ok"] for status in dashboard().values() for each in status["requests"] if each["protocol"] == "native")
+        shown = sum(
+            each["ok"] for status in dashboard().values() for each in status["requests"] if each["protocol"] == "native"
+        )
         expect(f"the dashboard's {shown} requests lie between two scrapes", True, least <= shown <= requests())
     finally:
         bench.terminate()
@@ -116,13 +127,17 @@ def compare_under_load(cluster, up):
         sys.exit(f"bench counted {wanted} puts, the nodes {scraped}")
 
     expect("nodes with stages", names, counted["stages"]["nodes"])
-    expect("nodes without", ["n3"][:3 - up], counted["stages"]["left_out"])
+    expect("nodes without", ["n3"][: 3 - up], counted["stages"]["left_out"])
     stages = counted["stages"]["since_received_us"]
-    expect("stages", ["proposed", "queued", "writing", "synced", "followed", "committed", "applied", "sent"], list(stages))
+    expect(
+        "stages", ["proposed", "queued", "writing", "synced", "followed", "committed", "applied", "sent"], list(stages)
+    )
     for name, stage in stages.items():
         # The cluster writes a little itself, and a leader that steps down forgets the writes under way.
         expect(f"{name}: {stage} is about {wanted} puts", True, 0.9 * wanted <= stage["count"] <= 1.25 * wanted)
-        expect(f"/metrics has {name}", True, total(ports, "kahuna_write_stage_seconds_count", stage=name) >= stage["count"])
+        expect(
+            f"/metrics has {name}", True, total(ports, "kahuna_write_stage_seconds_count", stage=name) >= stage["count"]
+        )
     means = [stages[name]["mean"] for name in ("proposed", "writing", "synced")]
     expect("the order of stages", sorted(means), means)
 
@@ -149,13 +164,18 @@ def main():
             wait(port, "/readyz", 200)
 
         compare_under_load(cluster, 3)
-        until("pings to both peers", lambda: all(
-            total(http[:1], "kahuna_peer_round_trip_seconds_sum", peer=peer) > 0 for peer in ("n2", "n3")))
+        until(
+            "pings to both peers",
+            lambda: all(total(http[:1], "kahuna_peer_round_trip_seconds_sum", peer=peer) > 0 for peer in ("n2", "n3")),
+        )
         cluster.run("backup", "schedule", cluster.directory / "backups", "--every=1h", "--keep=1", "--timeout=60")
         until("the metrics of backups", lambda: "kahuna_backup_age_seconds" in metrics(http[0]))
         known = metrics(http[0])
-        text = "".join(open(os.path.join(deploy, folder, name)).read()
-                       for folder in ("prometheus", "grafana") for name in os.listdir(os.path.join(deploy, folder)))
+        text = "".join(
+            open(os.path.join(deploy, folder, name)).read()
+            for folder in ("prometheus", "grafana")
+            for name in os.listdir(os.path.join(deploy, folder))
+        )
         for name in sorted(set(re.findall(r"kahuna_[a-z_]+", text))):
             expect(f"{name}, which {deploy} names, is a metric", True, name in known)
 

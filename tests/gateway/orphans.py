@@ -5,6 +5,7 @@
 
 KAHUNA is the program.
 """
+
 import base64
 import http.client
 import json
@@ -27,7 +28,12 @@ class Session:
 
     def within(self):
         self.operations += 1
-        return {"transactionId": self.id, "coordinatorKey": self.name, "operationIdHigh": 1, "operationIdLow": self.operations}
+        return {
+            "transactionId": self.id,
+            "coordinatorKey": self.name,
+            "operationIdHigh": 1,
+            "operationIdLow": self.operations,
+        }
 
     def set(self, node, key, value="1"):
         written = self.story.set(node, key, value, **self.within())
@@ -35,8 +41,9 @@ class Session:
         self.anchor = self.anchor or key
 
     def end(self, node, how="commit"):
-        return self.story.ask(node, f"kv/{how}-tx-session", coordinatorKey=self.name, transactionId=self.id,
-                              recordAnchorKey=self.anchor)["type"]
+        return self.story.ask(
+            node, f"kv/{how}-tx-session", coordinatorKey=self.name, transactionId=self.id, recordAnchorKey=self.anchor
+        )["type"]
 
 
 class Story:
@@ -114,7 +121,9 @@ class Story:
 
 
 def main():
-    with Cluster(sys.argv[1], protocols=["http"], first_port=int(sys.argv[2]) if len(sys.argv) > 2 else None) as cluster:
+    with Cluster(
+        sys.argv[1], protocols=["http"], first_port=int(sys.argv[2]) if len(sys.argv) > 2 else None
+    ) as cluster:
         try:
             Story(cluster).run()
         except Exception:

@@ -8,6 +8,7 @@ rounded to 100 seconds, since some pass while the server works.
 
 The texts are those of redlock and redis-py (MIT), redsync (BSD) and redislock (Apache 2.0).
 """
+
 import json
 import pathlib
 import sys
@@ -18,8 +19,16 @@ from resp import as_recorded
 
 FILE = pathlib.Path(__file__).parent / "vectors/redis_scripts.jsonl"
 MINE, FOREVER, OTHER = ["mine", 500_000], ["mine", None], ["other", 500_000]
-STATES = [{}, {"a": MINE}, {"a": FOREVER}, {"a": OTHER}, {"b": MINE}, {"a": MINE, "b": ["mine", 300_000]},
-          {"a": FOREVER, "b": MINE}, {"a": MINE, "b": OTHER}]
+STATES = [
+    {},
+    {"a": MINE},
+    {"a": FOREVER},
+    {"a": OTHER},
+    {"b": MINE},
+    {"a": MINE, "b": ["mine", 300_000]},
+    {"a": FOREVER, "b": MINE},
+    {"a": MINE, "b": OTHER},
+]
 
 
 class Server(Client):
@@ -43,7 +52,12 @@ def run(server, script, keys, before):
         if server.ask("EXISTS", key) == ":1":
             ttl = rounded(server.ask("PTTL", key)[1:])
             after[key] = [server.ask("GET", key), None if ttl < 0 else ttl]
-    return {"keys": keys, "before": before, "reply": f":{rounded(reply[1:])}" if reply[0] == ":" else reply, "after": after}
+    return {
+        "keys": keys,
+        "before": before,
+        "reply": f":{rounded(reply[1:])}" if reply[0] == ":" else reply,
+        "after": after,
+    }
 
 
 def main():
@@ -52,8 +66,12 @@ def main():
     for line in FILE.read_text().splitlines():
         script = json.loads(line)
         script["sha1"] = server.ask("SCRIPT", "LOAD", script["text"])
-        script["runs"] = [run(server, script, keys, before) for keys in (["a"], ["a", "b"]) for before in STATES
-                          if len(keys) == 2 or "b" not in before]
+        script["runs"] = [
+            run(server, script, keys, before)
+            for keys in (["a"], ["a", "b"])
+            for before in STATES
+            if len(keys) == 2 or "b" not in before
+        ]
         lines.append(json.dumps(script) + "\n")
     FILE.write_text("".join(lines))
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """redis_failures.py KAHUNA [-k NAME]: Redis clients of three real nodes, which are killed, exported and restored."""
+
 import pathlib
 import select
 import sys
@@ -15,13 +16,19 @@ from redis_loads import Channel, Limiter, Queue
 
 PROGRAM = sys.argv.pop(1)
 DATABASES = (0, 2, 15)
-READS: dict[str, list[Argument]] = {"string": ["GET"], "list": ["LRANGE", 0, -1], "set": ["SMEMBERS"], "hash": ["HGETALL"],
-                                "zset": ["ZRANGE", 0, -1, "WITHSCORES"], "stream": ["XINFO", "FULL", "COUNT", 0]}
+READS: dict[str, list[Argument]] = {
+    "string": ["GET"],
+    "list": ["LRANGE", 0, -1],
+    "set": ["SMEMBERS"],
+    "hash": ["HGETALL"],
+    "zset": ["ZRANGE", 0, -1, "WITHSCORES"],
+    "stream": ["XINFO", "FULL", "COUNT", 0],
+}
 
 
 def fill(client: Client, command: str, key: Argument, words: Sequence[Argument]) -> None:
     for start in range(0, len(words), 2000):
-        client(command, key, *words[start:start + 2000])
+        client(command, key, *words[start : start + 2000])
 
 
 def fill_all_types(client: Client, prefix: bytes, size: int) -> None:
@@ -89,7 +96,7 @@ class Failures(Nodes):
         await_progress(ports)
         for node in range(3):
             self.cluster.nodes[node].kill()
-            await_progress(ports[:node] + ports[node + 1:])
+            await_progress(ports[:node] + ports[node + 1 :])
             self.cluster.nodes[node].start()
             await_progress(ports)
         for load in loads:
@@ -120,7 +127,9 @@ class AcrossNodes(Nodes):
             self.clients[0]("DEL", key)
 
     def await_blocked(self, node: int, count: int) -> None:
-        until(f"{count} blocked clients", lambda: b"blocked_clients:%d\r" % count in self.clients[node]("INFO", "clients"))
+        until(
+            f"{count} blocked clients", lambda: b"blocked_clients:%d\r" % count in self.clients[node]("INFO", "clients")
+        )
 
     def block(self, node: int, key: str, count: int) -> Client:
         """Returns the node's `count`th blocked client."""

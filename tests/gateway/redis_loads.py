@@ -1,4 +1,5 @@
 """Loads of Redis clients that run while nodes are killed. Each records its replies, and checks them afterwards."""
+
 import abc
 import collections
 import contextlib
@@ -46,6 +47,7 @@ class Load(abc.ABC):
 
     def spawn(self, work: Callable[[int], None]) -> None:
         """Runs `work` once for each node."""
+
         def guarded(port: int) -> None:
             try:
                 work(port)
@@ -58,8 +60,10 @@ class Load(abc.ABC):
 
     def await_progress(self, ports: list[int]) -> None:
         goals = {port: self.progress[port] + 20 for port in ports}
-        until(f"progress of {type(self).__name__}",
-              lambda: self.failures or all(self.progress[port] >= goal for port, goal in goals.items()))
+        until(
+            f"progress of {type(self).__name__}",
+            lambda: self.failures or all(self.progress[port] >= goal for port, goal in goals.items()),
+        )
         if self.failures:
             raise self.failures[0]
 
@@ -207,8 +211,10 @@ class Channel(Sending):
     def check(self) -> None:
         for subscription in self.subscriptions:
             due = [text for text in self.acknowledged if self.begun[text] > subscription.since]
-            until("all messages, or the end of the subscription",
-                  lambda: not subscription.is_open or set(due) <= set(subscription.received))  # noqa: B023
+            until(
+                "all messages, or the end of the subscription",
+                lambda: not subscription.is_open or set(due) <= set(subscription.received),  # noqa: B023
+            )
             self.check_received(subscription.received)
             got = list(filter(set(self.acknowledged).__contains__, subscription.received))
             for port in self.ports:

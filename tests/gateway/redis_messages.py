@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """redis_messages.py KAHUNA [-k NAME]: messages across three real nodes, and notifications compared with those of a Redis."""
+
 import collections
 import contextlib
 import pathlib
@@ -15,7 +16,9 @@ from harness import Cluster, redis_server, until
 from harness.resp import Client, ErrorReply, Unanswered, encode
 
 PROGRAM = sys.argv.pop(1)
-WRITES = [shlex.split(command) for command in """
+WRITES = [
+    shlex.split(command)
+    for command in """
 SET a 1; SET a 2 EX 900; SET a 3 KEEPTTL; SETNX a 1; SETEX a 900 1; PERSIST a; EXPIRE a 900; INCR a; DECR a; INCRBYFLOAT a 1.5;
 APPEND a x; INCR a; SETRANGE a 1 y; SETBIT a 90 1; BITFIELD a SET u8 0 7; GETSET a 1; GETEX a EX 900; COPY a b; RENAME b c;
 MOVE c 2; BITOP NOT b a; GETDEL b; MSET b 1 c 2; UNLINK b c none; EXPIRE a -1;
@@ -27,7 +30,8 @@ ZADD z 1 a 2 b 3 c 4 d 5 e 6 f; ZADD z INCR 1 f; ZINCRBY z 1 f; ZRANGESTORE y z 
 BZPOPMAX z 1; ZMPOP 1 z MAX; ZREMRANGEBYRANK z 0 0; ZREMRANGEBYSCORE z 0 9; DEL y;
 XADD x 1 a b; XADD x MAXLEN 1 2 a b; XGROUP CREATE x g 0; XREADGROUP GROUP g c STREAMS x >; XACK x g 2; XGROUP SETID x g 0;
 XGROUP DELCONSUMER x g c; XGROUP DESTROY x g; XDEL x 2; XSETID x 9; DEL x;
-EVAL "redis.call('set', 'e', 1) redis.call('del', 'e')" 0; SELECT 2; DEL c""".split(";")]
+EVAL "redis.call('set', 'e', 1) redis.call('del', 'e')" 0; SELECT 2; DEL c""".split(";")
+]
 
 
 def events(writer: Client, subscriber: Client, pipelines: list[list[list[str]]]) -> Iterator[Any]:
@@ -48,8 +52,13 @@ class Messages(unittest.TestCase):
         self.writer, self.subscriber = (self.enterContext(Client(port)) for port in self.cluster.ports("redis")[:2])
 
     def test_each_key_has_the_events_of_redis(self) -> None:
-        pipelines = [[["SELECT", "1"]], *([each] for each in WRITES), [["SELECT", "0"], *WRITES],
-                     [["SELECT", "0"], ["MULTI"], *WRITES, ["EXEC"]], [["INCR", "sum"]] * 3]
+        pipelines = [
+            [["SELECT", "1"]],
+            *([each] for each in WRITES),
+            [["SELECT", "0"], *WRITES],
+            [["SELECT", "0"], ["MULTI"], *WRITES, ["EXEC"]],
+            [["INCR", "sum"]] * 3,
+        ]
         wanted, found = collections.defaultdict(list), collections.defaultdict(list)
         with redis_server() as (_, port), Client(port) as writer, Client(port) as subscriber:
             for channel, event in events(writer, subscriber, pipelines):
@@ -57,7 +66,9 @@ class Messages(unittest.TestCase):
                 if event == b"end":
                     break
         with contextlib.suppress(TimeoutError):
-            for _, (channel, event) in zip(range(sum(map(len, wanted.values()))), events(self.writer, self.subscriber, pipelines)):
+            for _, (channel, event) in zip(
+                range(sum(map(len, wanted.values()))), events(self.writer, self.subscriber, pipelines)
+            ):
                 found[channel].append(event)
         for channel in wanted | found:
             self.assertEqual(found[channel], wanted[channel], channel)
@@ -66,7 +77,9 @@ class Messages(unittest.TestCase):
         self.assertRaises(ErrorReply, self.writer, "CONFIG", "SET", "notify-keyspace-events", "Km")
 
     def test_shard_channels_are_apart(self) -> None:
-        self.assertEqual([self.subscriber(verb, "a")[2] for verb in ("SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE")], [1, 2, 1])
+        self.assertEqual(
+            [self.subscriber(verb, "a")[2] for verb in ("SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE")], [1, 2, 1]
+        )
         self.assertEqual(self.writer("PUBSUB", "SHARDNUMSUB", "a", "b"), [b"a", 1, b"b", 0])
         self.assertEqual(self.writer("SPUBLISH", "a", "1"), 1)
         self.assertEqual(self.subscriber.reply(), [b"smessage", b"a", b"1"])
@@ -95,7 +108,10 @@ class Messages(unittest.TestCase):
         self.cluster.await_ready()
         with Client(self.cluster.ports("redis")[2]) as own:
             for client, name in (own, "cache"), (self.writer, "mymaster"):
-                until("it is named", lambda c=client, n=name: c("SENTINEL", "GET-MASTER-ADDR-BY-NAME", n) == [b"127.0.0.9", b"7"])
+                until(
+                    "it is named",
+                    lambda c=client, n=name: c("SENTINEL", "GET-MASTER-ADDR-BY-NAME", n) == [b"127.0.0.9", b"7"],
+                )
             self.assertIsNone(own("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"))
 
 

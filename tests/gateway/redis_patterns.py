@@ -4,6 +4,7 @@ In a pattern, `[ a | b ]` is one of these or nothing, `( a | b )` is one of thes
 is dozens to thousands of times that. A word in lower case that `Draws.word` knows is drawn; `keys:set` is a number and so
 many keys.
 """
+
 import random
 
 Command = list[str]  # a character is a byte
@@ -84,7 +85,10 @@ SINCE = {
     (7, 2): "( ZRANK | ZREVRANK ) zset member WITHSCORE; XGROUP CREATECONSUMER stream group consumer; XSETID stream id",
     (8, 0): "HGETDEL hash FIELDS ( 1 member | 2 member member )",
     (8, 4): "SET str value ( IFEQ | IFNE ) int [ GET ]; DELEX str [ ( IFEQ | IFNE ) int ]; XREAD STREAMS stream +",
-    (8, 6): f"{FIELD_EXPIRY}; {FIELD_EXPIRY}; {REFERENCES}; {REFERENCES}",  # earlier versions word their errors differently
+    (
+        8,
+        6,
+    ): f"{FIELD_EXPIRY}; {FIELD_EXPIRY}; {REFERENCES}; {REFERENCES}",  # earlier versions word their errors differently
 }
 BLOCKING = f"""( BLPOP | BRPOP ) {{ list }} timeout; BRPOPLPUSH list list timeout; BLMOVE list list {SIDE} {SIDE} timeout
 ; BLMPOP timeout keys:list {SIDE} [ COUNT count ]; ( BZPOPMIN | BZPOPMAX ) {{ zset }} timeout
@@ -133,15 +137,25 @@ def split(text: str) -> list[list[str]]:
 
 def has_bad_subcommand(command: Command) -> bool:
     """In MULTI and scripts, Redis refuses it before it runs, and Kahuna when it runs."""
-    lengths = {"CREATE": range(5, 99), "SETID": range(5, 99), "DESTROY": [4], "CREATECONSUMER": [5], "DELCONSUMER": [5],
-               "STREAM": range(3, 99), "GROUPS": [3], "CONSUMERS": [4]}
+    lengths = {
+        "CREATE": range(5, 99),
+        "SETID": range(5, 99),
+        "DESTROY": [4],
+        "CREATECONSUMER": [5],
+        "DELCONSUMER": [5],
+        "STREAM": range(3, 99),
+        "GROUPS": [3],
+        "CONSUMERS": [4],
+    }
     return command[0] in ("XGROUP", "XINFO") and len(command) not in lengths.get(command[1], [])
 
 
 class Draws:
     def __init__(self, seed: int, version: tuple[int, ...]) -> None:
         self.random = random.Random(seed)
-        self.patterns = split(";".join([PLAIN, STREAMS, STREAMS] + [text for since, text in SINCE.items() if version >= since]))
+        self.patterns = split(
+            ";".join([PLAIN, STREAMS, STREAMS] + [text for since, text in SINCE.items() if version >= since])
+        )
         self.unspoiled = REFUSED_OTHERWISE_IN_7 if version < (8, 0) else set()
         # Redis 8.0 may count a negative offset from the end of a large sorted set. Of a small one it returns nothing.
         self.has_negative_offsets = version < (8, 0)
@@ -162,8 +176,15 @@ class Draws:
             case "letter":
                 return pick("abcdefg")
             case "member":
-                return pick([self.word("letter"), str(below(12)), str(below(12)), str(below(300)),
-                             pick(["", "\xff\r\n", "a\0b", "-1", "007", "x" * 70, "y" * 250, "z" * 600])])
+                return pick(
+                    [
+                        self.word("letter"),
+                        str(below(12)),
+                        str(below(12)),
+                        str(below(300)),
+                        pick(["", "\xff\r\n", "a\0b", "-1", "007", "x" * 70, "y" * 250, "z" * 600]),
+                    ]
+                )
             case "ms":
                 self.ms += below(8) == 0
                 return str(self.ms)
@@ -263,7 +284,7 @@ class Draws:
             return command[:-1]
         if at in (0, len(command)) or command[at] in ("lexical", "small") or ":" in command[at]:
             return command + [junk]
-        return command[:at] + ["junk" if "lexical" in command else junk] + command[at + 1:]
+        return command[:at] + ["junk" if "lexical" in command else junk] + command[at + 1 :]
 
     def command(self) -> Command:
         """One whose reply is settled, up to order and time."""

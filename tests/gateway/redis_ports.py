@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """redis_ports.py KAHUNA: the roles of real nodes, their Sentinel ports, and the counters and limits that tools read."""
+
 import base64
 import os
 import pathlib
@@ -25,7 +26,9 @@ def ports_in(listing: list[list[bytes]]) -> set[int]:
 
 class Roles(unittest.TestCase):
     def setUp(self) -> None:
-        self.cluster = self.enterContext(Cluster(PROGRAM, protocols=["redis", "redis-sentinel"], flags=["--partitions", 2]))
+        self.cluster = self.enterContext(
+            Cluster(PROGRAM, protocols=["redis", "redis-sentinel"], flags=["--partitions", 2])
+        )
         self.ports = self.cluster.ports("redis")
 
     def connect(self, port: int) -> Client:
@@ -43,7 +46,10 @@ class Roles(unittest.TestCase):
     def test_the_sentinel_port_is_only_a_sentinel(self) -> None:
         first, *others = self.cluster.ports("redis-sentinel")
         sentinel = self.connect(first)
-        until("the other Sentinel ports are listed", lambda: ports_in(sentinel("SENTINEL", "SENTINELS", "mymaster")) == set(others))
+        until(
+            "the other Sentinel ports are listed",
+            lambda: ports_in(sentinel("SENTINEL", "SENTINELS", "mymaster")) == set(others),
+        )
         self.assertIn(int(sentinel("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")[1]), self.ports)
         self.assertEqual((info(sentinel)["redis_mode"], sentinel("ROLE")), ("sentinel", [b"sentinel", [b"mymaster"]]))
         self.assertRaises(ErrorReply, sentinel, "GET", "a")
@@ -83,7 +89,9 @@ class OneNode(unittest.TestCase):
         for key in "kept", "kept", "absent":
             self.node("GET", key)
         after = info(self.node)
-        self.assertEqual([int(after[name]) - int(before[name]) for name in ("keyspace_hits", "keyspace_misses")], [2, 1])
+        self.assertEqual(
+            [int(after[name]) - int(before[name]) for name in ("keyspace_hits", "keyspace_misses")], [2, 1]
+        )
         self.assertGreater(int(after["total_net_output_bytes"]), int(before["total_net_output_bytes"]) + 10_000)
         self.assertGreater(int(after["total_net_input_bytes"]), 5000)
         self.assertGreaterEqual(int(after["used_memory_peak"]), int(after["used_memory"]))
@@ -134,9 +142,16 @@ class OneNode(unittest.TestCase):
         self.node("CONFIG", "SET", "notify-keyspace-events", "Kh")
         with Client(self.cluster.ports("redis")[0]) as subscriber:
             subscriber("SUBSCRIBE", "__keyspace@0__:h")
-            for command in "HSETEX h EX 100 FIELDS 2 a 1 b 2", "HPERSIST h FIELDS 1 a", "HEXPIRE h 100 FIELDS 1 a", "HGETEX h PXAT 1 FIELDS 1 a":
+            for command in (
+                "HSETEX h EX 100 FIELDS 2 a 1 b 2",
+                "HPERSIST h FIELDS 1 a",
+                "HEXPIRE h 100 FIELDS 1 a",
+                "HGETEX h PXAT 1 FIELDS 1 a",
+            ):
                 self.node(*command.split())
-            self.assertEqual([subscriber.reply()[2] for _ in range(5)], [b"hset", b"hexpire", b"hpersist", b"hexpire", b"hdel"])
+            self.assertEqual(
+                [subscriber.reply()[2] for _ in range(5)], [b"hset", b"hexpire", b"hpersist", b"hexpire", b"hdel"]
+            )
 
     def test_random_fields_have_not_expired(self) -> None:
         self.node("HSET", "h", *range(400))

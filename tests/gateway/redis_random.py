@@ -4,6 +4,7 @@
 Only what Redis leaves open may differ: the order of sets and large hashes, random choices, the time that has passed, and
 the digits of a double. redis_patterns.py has the commands.
 """
+
 import argparse
 import os
 import pathlib
@@ -20,8 +21,13 @@ from redis_stream_replies import comparable
 
 State = dict[tuple[str, str], tuple[str, Reply, Reply]]  # for a database and a key: type, content and PEXPIRETIME
 DATABASES = ("0", "1", "15")
-READ = {"string": ["GET"], "hash": ["HGETALL"], "list": ["LRANGE", "0", "-1"], "set": ["SMEMBERS"],
-        "zset": ["ZRANGE", "0", "-1", "WITHSCORES"]}
+READ = {
+    "string": ["GET"],
+    "hash": ["HGETALL"],
+    "list": ["LRANGE", "0", "-1"],
+    "set": ["SMEMBERS"],
+    "zset": ["ZRANGE", "0", "-1", "WITHSCORES"],
+}
 TOO_MANY_READS = "-", "ERR a transaction reads at most 4096 keys and ranges"
 SECONDS_APART_MAX, NAMES_MAX, COMMANDS_BETWEEN_STATES = 20, 20, 200
 
@@ -51,11 +57,15 @@ class Comparison:
             items = [self.normal(command, each) for each in value]
             if command[0] not in UNORDERED or command[1] == "small":
                 return kind, items
-            return kind, [x for pair in sorted(pairs(items)) for x in pair] if command[0] == "HGETALL" else sorted(items)
+            return kind, [x for pair in sorted(pairs(items)) for x in pair] if command[0] == "HGETALL" else sorted(
+                items
+            )
         if kind == "$" and value and value.startswith("HYLL"):
             return kind, value[:8] + value[16:]  # without the cached count
         if kind == "$" and value and "ALPHA" in command:
-            return kind, value.partition("\0")[0]  # Redis compares no further, and leaves the order of such elements open
+            return kind, value.partition("\0")[
+                0
+            ]  # Redis compares no further, and leaves the order of such elements open
         if kind in "$," and value and (value == "-0" or (self.version < (7, 2) and "." in value)):
             return kind, shortest(value)
         return reply
@@ -79,13 +89,17 @@ class Comparison:
         start = max(0, len(os.path.commonprefix([a, b])) - 100)
         print(f"{typed(command)}\n    {how}, near command {self.sent}, database {self.database}, RESP{self.protocol}")
         for who, text in (("Redis ", a), ("Kahuna", b)):
-            print(f"    {who} {text[:8] + ' ... ' if start else ''}{text[start:start + 240]}", flush=True)
+            print(f"    {who} {text[:8] + ' ... ' if start else ''}{text[start : start + 240]}", flush=True)
 
     def both(self, commands: list[Command]) -> Iterator[tuple[Command, Reply, Reply]]:
         self.sent += len(commands)
         self.history += commands
         got = self.node.send(commands)
-        if commands[-1] == ["EXEC"] and got[-1] == TOO_MANY_READS and any({"SORT", "BY"} <= set(each) for each in commands):
+        if (
+            commands[-1] == ["EXEC"]
+            and got[-1] == TOO_MANY_READS
+            and any({"SORT", "BY"} <= set(each) for each in commands)
+        ):
             # A stated limit, which the patterns of SORT can reach. The data must then be as after a DISCARD.
             return zip(commands[:-1], self.redis.send([*commands[:-1], ["DISCARD"]]), got)
         return zip(commands, self.redis.send(commands), got)
@@ -109,7 +123,9 @@ class Comparison:
             words, items = list(command), set()
             while (reply := connection.call(*words))[0] == "*":
                 words[at], *page = texts(reply)
-                items.update(page if command[0] in ("SCAN", "SSCAN") else [f"{a}={shortest(b)}" for a, b in pairs(page)])
+                items.update(
+                    page if command[0] in ("SCAN", "SSCAN") else [f"{a}={shortest(b)}" for a, b in pairs(page)]
+                )
                 if words[at] == "0":
                     reply = "*", [("$", item) for item in sorted(items)]
                     break
@@ -164,11 +180,16 @@ class Comparison:
         absent = "none", ("_", None), (":", "-2")
         for self.database, key in sorted(wanted.keys() | found.keys()):
             want, got = wanted.get((self.database, key), absent), found.get((self.database, key), absent)
-            checks = [(["TYPE", key], ("+", want[0]), ("+", got[0])), (read_of(want[0], key), want[1], got[1]),
-                      (["PEXPIRETIME", key], want[2], got[2])]
+            checks = [
+                (["TYPE", key], ("+", want[0]), ("+", got[0])),
+                (read_of(want[0], key), want[1], got[1]),
+                (["PEXPIRETIME", key], want[2], got[2]),
+            ]
             if wrong := [check for check in checks if not self.same(*check)]:
                 if not quietly:
-                    last = "".join(f"\n        {typed(command)}" for command in [c for c in self.history if key in c][-6:])
+                    last = "".join(
+                        f"\n        {typed(command)}" for command in [c for c in self.history if key in c][-6:]
+                    )
                     self.report(*wrong[0], f"the data differ after{last}\n    found")
                 self.both([["SELECT", self.database], ["DEL", key]])
         self.database, self.protocol = self.draws.random.choice("0001"), self.draws.random.choice("23")

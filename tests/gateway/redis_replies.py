@@ -1,4 +1,5 @@
 """A connection for redis_random.py, and its replies in both versions of the protocol."""
+
 import re
 from typing import Any
 
@@ -13,7 +14,9 @@ class Connection:
         self.client = Client(server)
 
     def send(self, commands: list[Command]) -> list[Reply]:
-        self.client.socket.sendall(b"".join(encode(*(each.encode("latin-1") for each in command)) for command in commands))
+        self.client.socket.sendall(
+            b"".join(encode(*(each.encode("latin-1") for each in command)) for command in commands)
+        )
         return [decoded(self.client.frame()) for _ in commands]
 
     def call(self, *words: str) -> Reply:
@@ -50,8 +53,10 @@ def shown(reply: Reply) -> str:
 
 
 def typed(command: Command) -> str:
-    words = [w if re.fullmatch(r"[!-~]{1,30}", w) else f"{w[0]}*{len(w)}" if len(w) > 30 and len(set(w)) == 1 else ascii(w)
-             for w in command[:16]]
+    words = [
+        w if re.fullmatch(r"[!-~]{1,30}", w) else f"{w[0]}*{len(w)}" if len(w) > 30 and len(set(w)) == 1 else ascii(w)
+        for w in command[:16]
+    ]
     return " ".join(words) + (f" ... ({len(command)} words)" if len(command) > 16 else "")
 
 

@@ -1,9 +1,24 @@
 """Reduces the replies of commands on streams to the parts that redis_random.py can compare."""
+
 from redis_patterns import Command
 from redis_replies import Reply, pairs
 
-FIELDS = {"length", "last-generated-id", "max-deleted-entry-id", "entries-added", "recorded-first-entry-id", "groups", "first-entry",
-          "last-entry", "entries", "name", "consumers", "pending", "pel-count", "last-delivered-id"}
+FIELDS = {
+    "length",
+    "last-generated-id",
+    "max-deleted-entry-id",
+    "entries-added",
+    "recorded-first-entry-id",
+    "groups",
+    "first-entry",
+    "last-entry",
+    "entries",
+    "name",
+    "consumers",
+    "pending",
+    "pel-count",
+    "last-delivered-id",
+}
 # Older versions miscount these after a deletion.
 COUNTS, COUNTS_SINCE = {"entries-read", "lag"}, (8, 4)
 # Older versions create a consumer only when it gets an entry.
@@ -31,7 +46,9 @@ def info(reply: Reply, version: tuple[int, ...]) -> Reply:
 
 def infos(what: str, reply: Reply, version: tuple[int, ...]) -> Reply:
     rows = [info(row, version) for row in reply[1]]
-    return reply[0], [row for row in rows if what == "groups" or version >= IDLE_CONSUMERS_SINCE or (":", "0") not in row[1]]
+    return reply[0], [
+        row for row in rows if what == "groups" or version >= IDLE_CONSUMERS_SINCE or (":", "0") not in row[1]
+    ]
 
 
 def without_idle_times(reply: Reply) -> Reply:

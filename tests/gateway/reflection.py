@@ -5,6 +5,7 @@
 
 KAHUNA is the program. The gRPC packages are installed into FOLDER; ends with 77 when that fails.
 """
+
 import pathlib
 import sys
 from typing import Any
@@ -68,10 +69,15 @@ def check(channel: grpc.Channel) -> None:
 
 def main() -> None:
     first = int(sys.argv[3]) if len(sys.argv) > 3 else 0
-    with (Cluster(sys.argv[1], 1, protocols=["http"], first_port=first) as cluster,
-          grpc.insecure_channel(cluster.endpoints("http")) as channel):
+    with (
+        Cluster(sys.argv[1], 1, protocols=["http"], first_port=first) as cluster,
+        grpc.insecure_channel(cluster.endpoints("http")) as channel,
+    ):
         health, request = health_pb2_grpc.HealthStub(channel), health_pb2.HealthCheckRequest()
-        until("the node serves", lambda: health.Check(request, timeout=TIMEOUT_S).status == health_pb2.HealthCheckResponse.SERVING)
+        until(
+            "the node serves",
+            lambda: health.Check(request, timeout=TIMEOUT_S).status == health_pb2.HealthCheckResponse.SERVING,
+        )
         check(channel)
     print("the services are as they describe themselves")
 

@@ -10,6 +10,7 @@ what it would answer in a later version, or not at all. A command is a line: {"s
 another node; "about": 5 allows a number that far off; "order": false takes a list in any order; "any" takes whatever comes,
 but no error. Where this product answers otherwise on purpose, "ours" has the reply and "why" the reason.
 """
+
 import json
 import pathlib
 import sys
@@ -78,7 +79,11 @@ def replay_scripts(address):
             reply = send("EVALSHA", script["sha1"], str(len(run["keys"])), *run["keys"], *script["args"])
             reply = round(reply, -5) if isinstance(reply, int) and reply > 1000 else reply
             left = {key: send("PTTL", key) for key in "ab"}
-            after = {key: [send("GET", key)["bulk"], round(ms, -5) if ms > 0 else None] for key, ms in left.items() if ms != -2}
+            after = {
+                key: [send("GET", key)["bulk"], round(ms, -5) if ms > 0 else None]
+                for key, ms in left.items()
+                if ms != -2
+            }
             if (as_recorded(reply), after) != (run["reply"], run["after"]):
                 wrong += 1
                 print(f"{script['library'][0]}: {reply} and {after}, not {run}")
@@ -88,7 +93,9 @@ def replay_scripts(address):
 def main():
     if sys.argv[1] == "--server":
         return 1 if replay([sys.argv[2]]) else 0
-    with Cluster(sys.argv[1], protocols=["redis"], first_port=int(sys.argv[2]) if len(sys.argv) > 2 else None) as cluster:
+    with Cluster(
+        sys.argv[1], protocols=["redis"], first_port=int(sys.argv[2]) if len(sys.argv) > 2 else None
+    ) as cluster:
         return 1 if replay(cluster.ports("redis")) + replay_scripts(cluster.ports("redis")[0]) else 0
 
 

@@ -6,6 +6,7 @@
 KAHUNA is the program. The files share the cluster. keys.jsonl and scripts.jsonl use the same keys, so they need separate runs.
 ranges.jsonl splits partitions, so it comes last.
 """
+
 import pathlib
 import sys
 

@@ -49,13 +49,17 @@ class Results(unittest.TestCase):
         return body
 
     def holds(self, key: str, version: object, **fields: object) -> bool:
-        reply = self.call("Transactions/Run", conditions=[{"key": key, "version": version}], then=[{"delete": key}], **fields)
+        reply = self.call(
+            "Transactions/Run", conditions=[{"key": key, "version": version}], then=[{"delete": key}], **fields
+        )
         return bool(reply.get("succeeded"))
 
     def test_the_version_of_a_reply_notices_the_next_write(self) -> None:
         for n in range(20):
             key, store = f"orders/{n}", {"ephemeral": n % 2 == 1}
-            first, second = (self.call("Keys/Put", node, key=key, value=encoded(node), **store)["version"] for node in (0, 1))
+            first, second = (
+                self.call("Keys/Put", node, key=key, value=encoded(node), **store)["version"] for node in (0, 1)
+            )
             self.assertFalse(self.holds(key, first, **store))
             self.assertTrue(self.holds(key, second, **store))
 
@@ -82,9 +86,13 @@ class Results(unittest.TestCase):
         for entry in entries:
             self.assertIn(replies[entry["value"]], (entry["version"], None))
             if is_usable(entry["version"]):
-                self.assertEqual(self.call("Keys/Get", key="hot", version=entry["version"])["entry"]["value"], entry["value"])
+                self.assertEqual(
+                    self.call("Keys/Get", key="hot", version=entry["version"])["entry"]["value"], entry["value"]
+                )
                 continue
-            self.assertRaisesRegex(Failure, "not-applied.*is unusable", self.call, "Keys/Get", key="hot", version=entry["version"])
+            self.assertRaisesRegex(
+                Failure, "not-applied.*is unusable", self.call, "Keys/Get", key="hot", version=entry["version"]
+            )
             self.assertRaisesRegex(Failure, "not-applied.*is unusable", self.holds, "hot", entry["version"])
 
     def test_no_later_write_enters_the_version_of_now(self) -> None:
@@ -118,7 +126,9 @@ class Results(unittest.TestCase):
                     if size <= 128 << 10:
                         self.assertTrue(job in str(self.call(method, 1, **request)))
                     else:
-                        self.assertRaisesRegex(Failure, "result-lost.*has taken effect", self.call, method, 1, **request)
+                        self.assertRaisesRegex(
+                            Failure, "result-lost.*has taken effect", self.call, method, 1, **request
+                        )
 
 
 if __name__ == "__main__":

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """watches.py KAHUNA [-k NAME]: watches of real servers that restart, are cut off, or are replaced by a restore."""
+
 import http.client
 import json
 import pathlib
@@ -68,8 +69,13 @@ class Watches(unittest.TestCase):
 
     def test_a_token_outlives_restarts(self) -> None:
         token, command, written = self.block(self.watch(0))["id"], self.follow(), []
-        for how, nodes in ((signal.SIGTERM, [0]), (signal.SIGTERM, [1]), (signal.SIGTERM, [2]),
-                           (signal.SIGKILL, [0, 1, 2]), (signal.SIGTERM, [0, 1, 2])):
+        for how, nodes in (
+            (signal.SIGTERM, [0]),
+            (signal.SIGTERM, [1]),
+            (signal.SIGTERM, [2]),
+            (signal.SIGKILL, [0, 1, 2]),
+            (signal.SIGTERM, [0, 1, 2]),
+        ):
             written.append(f"w/{len(written)}")
             self.cli("put", written[-1], "1")
             if len(written) == 2:
@@ -90,8 +96,9 @@ class Watches(unittest.TestCase):
         for partition in range(1, 17):  # a quiet leader has no timer that would depose it
             self.cli("move-leader", str(partition), "n1")
         streams = [self.watch(0), self.watch(0, path="/v1/keys/w/1?watch")]
-        frames = self.request(0, "POST", "/v1/kv/watch", body='{"scopeValue":"w/1"}',
-                              headers={"content-type": "application/json"})
+        frames = self.request(
+            0, "POST", "/v1/kv/watch", body='{"scopeValue":"w/1"}', headers={"content-type": "application/json"}
+        )
         token = self.block(streams[0])["id"]
         self.block(streams[0])  # the next one comes after an idle time
         for node in 1, 2:

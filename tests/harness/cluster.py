@@ -1,4 +1,5 @@
 """A cluster of nodes on reserved ports, and the command line against it."""
+
 import contextlib
 import itertools
 import json
@@ -28,12 +29,23 @@ class Cluster:
     first_port: the nodes take consecutive ports from this one, without reservation.
     """
 
-    def __init__(self, program: Path | str, size: int = 3, *, protocols: Iterable[str] = (), flags: Iterable[object] = (),
-                 client_flags: Iterable[object] = (), directory: Path | str | None = None, first_port: int | None = None) -> None:
+    def __init__(
+        self,
+        program: Path | str,
+        size: int = 3,
+        *,
+        protocols: Iterable[str] = (),
+        flags: Iterable[object] = (),
+        client_flags: Iterable[object] = (),
+        directory: Path | str | None = None,
+        first_port: int | None = None,
+    ) -> None:
         self.program, self.protocols = program, ["native", *protocols]
         self.flags, self.client_flags = list(flags), list(client_flags)
         self.cleanups = contextlib.ExitStack()
-        self.directory = Path(directory or self.cleanups.enter_context(tempfile.TemporaryDirectory(prefix="kahuna-"))).absolute()
+        self.directory = Path(
+            directory or self.cleanups.enter_context(tempfile.TemporaryDirectory(prefix="kahuna-"))
+        ).absolute()
         self.directory.mkdir(parents=True, exist_ok=True)
         self._given_ports = itertools.count(first_port) if first_port else None
         self.nodes: list[Node] = []
@@ -58,7 +70,9 @@ class Cluster:
 
     def add(self, *flags: object, name: str = "") -> Node:
         """A further node, which joins the founders when it is started."""
-        ports = {protocol: next(self._given_ports) if self._given_ports else reserve_port() for protocol in self.protocols}
+        ports = {
+            protocol: next(self._given_ports) if self._given_ports else reserve_port() for protocol in self.protocols
+        }
         if not self._given_ports:
             self.cleanups.callback(release_ports, ports.values())
         node = Node(self.program, name or f"n{len(self.nodes) + 1}", self.directory, ports, [*self.flags, *flags])
@@ -93,6 +107,7 @@ class Cluster:
 
     def await_ready(self, timeout_s: float = TIMEOUT_S) -> None:
         """Waits until each started node serves."""
+
         def serves() -> bool:
             self.check()
             return self.serves(node)
@@ -107,8 +122,12 @@ class Cluster:
             return False
         report = json.loads(self.run("status", "--json", at=node, check=False).stdout or "{}")
         statuses = [each.get("status", {}) for each in report] if isinstance(report, list) else []
-        return any(status.get("name") == node.name and status.get("serving")
-                   and all(each.get("leader") or each.get("passing") for each in status["partitions"]) for status in statuses)
+        return any(
+            status.get("name") == node.name
+            and status.get("serving")
+            and all(each.get("leader") or each.get("passing") for each in status["partitions"])
+            for status in statuses
+        )
 
     def ports(self, protocol: str = "native") -> list[int]:
         return [node.ports[protocol] for node in self.nodes]

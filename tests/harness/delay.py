@@ -28,8 +28,12 @@ class Delay:
             listeners = {port: stack.enter_context(socket.create_server((HOST, 0))) for port in ports}
             self.ports: dict[int, int] = {port: each.getsockname()[1] for port, each in listeners.items()}
             routes = [f"{each.fileno()}:{port}" for port, each in listeners.items()]
-            self.process = subprocess.Popen([sys.executable, "-I", __file__, str(milliseconds), *routes], stdin=subprocess.PIPE,
-                                            pass_fds=[each.fileno() for each in listeners.values()], start_new_session=True)
+            self.process = subprocess.Popen(
+                [sys.executable, "-I", __file__, str(milliseconds), *routes],
+                stdin=subprocess.PIPE,
+                pass_fds=[each.fileno() for each in listeners.values()],
+                start_new_session=True,
+            )
 
     def close(self) -> None:
         self.process.communicate()
@@ -55,8 +59,10 @@ def redirect(ports: dict[int, int], directory: Path) -> dict[str, str]:
         raise FileNotFoundError("a delay between nodes needs a C compiler: apt install gcc")
     library = directory.resolve() / "redirect.so"
     routes = ",".join(f"{{{port},{relay}}}" for port, relay in ports.items())
-    subprocess.run(["cc", "-shared", "-fPIC", f"-DROUTES={routes}", "-o", library, Path(__file__).with_name("redirect.c")],
-                   check=True)
+    subprocess.run(
+        ["cc", "-shared", "-fPIC", f"-DROUTES={routes}", "-o", library, Path(__file__).with_name("redirect.c")],
+        check=True,
+    )
     return {"LD_PRELOAD": str(library)}
 
 
@@ -117,13 +123,18 @@ async def _relay(listener: socket.socket, port: int, seconds: float) -> None:
         near, far = _End(seconds), _End(seconds)
         near.other, far.other = far, near
         # Both ends get their transports in one turn of the loop, before either reads.
-        await asyncio.gather(*(loop.create_connection(end.itself, sock=its)
-                               for end, its in ((near, accepted), (far, dialed))))
+        await asyncio.gather(
+            *(loop.create_connection(end.itself, sock=its) for end, its in ((near, accepted), (far, dialed)))
+        )
 
 
 async def _main(milliseconds: str, *routes: str) -> None:
-    relays = asyncio.gather(*(_relay(socket.socket(fileno=int(descriptor)), int(port), float(milliseconds) / 1000)
-                              for descriptor, port in (route.split(":") for route in routes)))
+    relays = asyncio.gather(
+        *(
+            _relay(socket.socket(fileno=int(descriptor)), int(port), float(milliseconds) / 1000)
+            for descriptor, port in (route.split(":") for route in routes)
+        )
+    )
     asyncio.get_running_loop().add_reader(sys.stdin, relays.cancel)  # the owner has closed the pipe, or has died
     with suppress(asyncio.CancelledError):
         await relays

@@ -1,4 +1,5 @@
 """A real etcd to compare with. `python3 -m harness.etcd`, run in tests/, builds the current one and prints its path."""
+
 import contextlib
 import http.client
 import os
@@ -40,7 +41,12 @@ def debian_etcd(place: Path) -> Path:
     """Only unpacks the package into `place`: to install it would start a service on etcd's port. Raises Missing."""
     if found := shutil.which("etcd"):
         return Path(found)
-    if run("sh", "-c", "apt-get download -q etcd-server && dpkg -x etcd-server*.deb .", cwd=place, check=False).returncode != 0:
+    if (
+        run(
+            "sh", "-c", "apt-get download -q etcd-server && dpkg -x etcd-server*.deb .", cwd=place, check=False
+        ).returncode
+        != 0
+    ):
         raise Missing("needs etcd (Debian: etcd-server)")
     return place / "usr/bin/etcd"
 
@@ -61,24 +67,52 @@ class EtcdCluster:
     delay_ms: between members, in each direction. The other arguments are those of `Cluster`.
     """
 
-    def __init__(self, program: Path | str, size: int = 3, *, flags: Iterable[object] = (), directory: Path | str | None = None,
-                 first_port: int | None = None, delay_ms: float = 0) -> None:
+    def __init__(
+        self,
+        program: Path | str,
+        size: int = 3,
+        *,
+        flags: Iterable[object] = (),
+        directory: Path | str | None = None,
+        first_port: int | None = None,
+        delay_ms: float = 0,
+    ) -> None:
         self.cleanups = contextlib.ExitStack()
-        self.directory = Path(directory or self.cleanups.enter_context(tempfile.TemporaryDirectory(prefix="kahuna-etcd-")))
+        self.directory = Path(
+            directory or self.cleanups.enter_context(tempfile.TemporaryDirectory(prefix="kahuna-etcd-"))
+        )
         self.directory.mkdir(parents=True, exist_ok=True)
         ports = [first_port + i if first_port else reserve_port() for i in range(2 * size)]
         if not first_port:
             self.cleanups.callback(release_ports, ports)
         self.ports, peers = ports[:size], ports[size:]
         self.delay = self.cleanups.enter_context(contextlib.closing(Delay(peers, delay_ms))) if delay_ms else None
-        urls = {f"m{i + 1}": f"http://{address(self.delay.ports[port] if self.delay else port)}" for i, port in enumerate(peers)}
+        urls = {
+            f"m{i + 1}": f"http://{address(self.delay.ports[port] if self.delay else port)}"
+            for i, port in enumerate(peers)
+        }
         shared = ["--initial-cluster", ",".join(map("=".join, urls.items())), *flags]
         self.nodes = [
-            Process(program, "--name", name, "--data-dir", self.directory / name,
-                    "--listen-client-urls", f"http://{address(port)}", "--advertise-client-urls", f"http://{address(port)}",
-                    "--listen-peer-urls", f"http://{address(peer)}", "--initial-advertise-peer-urls", urls[name], *shared,
-                    name=name, log_file=self.directory / f"{name}.log")
-            for name, port, peer in zip(urls, self.ports, peers)]
+            Process(
+                program,
+                "--name",
+                name,
+                "--data-dir",
+                self.directory / name,
+                "--listen-client-urls",
+                f"http://{address(port)}",
+                "--advertise-client-urls",
+                f"http://{address(port)}",
+                "--listen-peer-urls",
+                f"http://{address(peer)}",
+                "--initial-advertise-peer-urls",
+                urls[name],
+                *shared,
+                name=name,
+                log_file=self.directory / f"{name}.log",
+            )
+            for name, port, peer in zip(urls, self.ports, peers)
+        ]
         for node in self.nodes:
             self.cleanups.callback(node.close)
 
@@ -87,7 +121,9 @@ class EtcdCluster:
             for node in self.nodes:
                 node.start()
             for node, port in zip(self.nodes, self.ports):
-                node.until(f"{node.name} serves", partial(_is_healthy, port), ignoring=(OSError, http.client.HTTPException))
+                node.until(
+                    f"{node.name} serves", partial(_is_healthy, port), ignoring=(OSError, http.client.HTTPException)
+                )
             self.cleanups = cleanups.pop_all()
         return self
 

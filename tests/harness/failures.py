@@ -1,4 +1,5 @@
 """Adds the ends of the servers' logs to the report of a failed test."""
+
 import sys
 import unittest
 from collections.abc import Callable

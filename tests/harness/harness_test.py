@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Tests this package: harness_test.py KAHUNA"""
+
 import io
 import pathlib
 import socket
@@ -46,10 +47,16 @@ class Harness(unittest.TestCase):
                 self.assertEqual(redis("MGET", "a", "b"), [b"1", None])
 
     def test_a_node_dies_with_its_parent(self) -> None:
-        script = ("import harness, sys\nwith harness.Cluster(sys.argv[1], 1, directory=sys.argv[2]) as cluster:\n"
-                  "    print(*cluster.ports(), flush=True)\n    input()")
-        with spawn([sys.executable, "-c", script, PROGRAM, self.enterContext(tempfile.TemporaryDirectory())],
-                   cwd=pathlib.Path(__file__).resolve().parents[1], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as parent:
+        script = (
+            "import harness, sys\nwith harness.Cluster(sys.argv[1], 1, directory=sys.argv[2]) as cluster:\n"
+            "    print(*cluster.ports(), flush=True)\n    input()"
+        )
+        with spawn(
+            [sys.executable, "-c", script, PROGRAM, self.enterContext(tempfile.TemporaryDirectory())],
+            cwd=pathlib.Path(__file__).resolve().parents[1],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+        ) as parent:
             assert parent.stdout
             port = int(parent.stdout.readline())
             self.assertTrue(accepts(port))

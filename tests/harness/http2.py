@@ -1,4 +1,5 @@
 """Encodes HTTP/2 frames, gRPC messages and protobuf fields, also those that a library would refuse to send."""
+
 import struct
 
 MAGIC = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
@@ -13,8 +14,10 @@ def frame(kind: int, flags: int, stream: int, payload: bytes = b"") -> bytes:
 def head(stream: int, method: str, path: str, **headers: str) -> bytes:
     """The HEADERS frame of a request. `_` in a name becomes `-`. Each name and value has fewer than 127 bytes."""
     fields = {":method": method, ":scheme": "http", ":authority": "127.0.0.1", ":path": path, **headers}
-    block = b"".join(bytes([0, len(name)]) + name.replace("_", "-").encode() + bytes([len(value)]) + value.encode()
-                     for name, value in fields.items())
+    block = b"".join(
+        bytes([0, len(name)]) + name.replace("_", "-").encode() + bytes([len(value)]) + value.encode()
+        for name, value in fields.items()
+    )
     return frame(HEADERS, END_HEADERS, stream, block)
 
 

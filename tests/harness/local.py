@@ -1,4 +1,5 @@
 """`kahuna local` on reserved ports."""
+
 import contextlib
 import tempfile
 from pathlib import Path
@@ -39,7 +40,7 @@ class Local(Process):
         return list(map(int, Path(f"/proc/{self.pid}/task/{self.pid}/children").read_text().split()))
 
     def ports(self, protocol: str = "native") -> list[int]:
-        return list(self._ports[OFFSETS[protocol]::PORTS_OF_NODE])
+        return list(self._ports[OFFSETS[protocol] :: PORTS_OF_NODE])
 
     def endpoints(self, protocol: str = "native") -> str:
         return ",".join(map(address, self.ports(protocol)))

@@ -1,4 +1,5 @@
 """One `kahuna server`."""
+
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
@@ -9,8 +10,9 @@ from .process import Process
 class Node(Process):
     """`Cluster.add` makes one. Each start reads the attributes, so a change of them applies to the next run."""
 
-    def __init__(self, program: Path | str, name: str, directory: Path, ports: Mapping[str, int],
-                 flags: Iterable[object] = ()) -> None:
+    def __init__(
+        self, program: Path | str, name: str, directory: Path, ports: Mapping[str, int], flags: Iterable[object] = ()
+    ) -> None:
         super().__init__(name=name, log_file=directory / f"{name}.log")
         self.program, self.data, self.flags = program, directory / name, list(flags)
         self.ports = dict(ports)  # of "native", and any of "http", "redis", "redis-sentinel" and "etcd"

@@ -1,4 +1,5 @@
 """Installs the libraries that tests need, once, also when tests run at the same time."""
+
 import fcntl
 import hashlib
 import os
@@ -24,7 +25,9 @@ def install(arguments: Sequence[object], folder: Path, **environment: str) -> No
 
 def once(folder: Path, inputs: Iterable[Path | str], make: Callable[[], object]) -> None:
     """Calls `make` to fill `folder`, unless it has succeeded with the same texts and file contents. Other callers wait."""
-    digest = hashlib.sha256(repr([each.read_bytes() if isinstance(each, Path) else each for each in inputs]).encode()).hexdigest()
+    digest = hashlib.sha256(
+        repr([each.read_bytes() if isinstance(each, Path) else each for each in inputs]).encode()
+    ).hexdigest()
     folder.mkdir(parents=True, exist_ok=True)
     with open(folder / ".made", "a+", encoding="ascii") as stamp:
         fcntl.flock(stamp, fcntl.LOCK_EX)

@@ -1,4 +1,5 @@
 """Waits for a condition."""
+
 import time
 from collections.abc import Callable
 from typing import TypeVar
@@ -7,8 +8,14 @@ T = TypeVar("T")
 TIMEOUT_S = 120.0  # only a hang reaches it, also on a loaded machine
 
 
-def until(what: str, condition: Callable[[], T | None], *, timeout_s: float = TIMEOUT_S,
-          ignoring: tuple[type[Exception], ...] = (), interval_s_max: float = 0.25) -> T:
+def until(
+    what: str,
+    condition: Callable[[], T | None],
+    *,
+    timeout_s: float = TIMEOUT_S,
+    ignoring: tuple[type[Exception], ...] = (),
+    interval_s_max: float = 0.25,
+) -> T:
     """Returns the first true result of `condition`, or raises AssertionError after the timeout.
 
     An exception in `ignoring` counts as a false result. The pauses grow from 10 ms to `interval_s_max`.

@@ -3,6 +3,7 @@
 A reservation is a socket that binds exclusively, then sets SO_REUSEADDR and never listens. A server with SO_REUSEADDR
 can listen on the port, also after a restart. The kernel gives the port to no other reservation or outgoing connection.
 """
+
 import atexit
 import errno
 import random

@@ -1,4 +1,5 @@
 """Child processes that the kernel kills when this process ends."""
+
 import os
 import shutil
 import signal
@@ -33,13 +34,27 @@ def spawn(arguments: Iterable[object], **options: Any) -> subprocess.Popen[Any]:
     return _lasting_thread.submit(lambda: subprocess.Popen(command, **options)).result()
 
 
-def run(*arguments: object, input: str | bytes = "", check: bool = True, timeout_s: float | None = 2 * TIMEOUT_S,
-        **options: Any) -> subprocess.CompletedProcess[Any]:
+def run(
+    *arguments: object,
+    input: str | bytes = "",
+    check: bool = True,
+    timeout_s: float | None = 2 * TIMEOUT_S,
+    **options: Any,
+) -> subprocess.CompletedProcess[Any]:
     """Runs a program to its end. Its output has the type of `input`. With `check`, a failure raises ProcessError."""
-    done = subprocess.run(list(map(str, arguments)), input=input, text=isinstance(input, str), capture_output=True,
-                          timeout=timeout_s, check=False, **options)
+    done = subprocess.run(
+        list(map(str, arguments)),
+        input=input,
+        text=isinstance(input, str),
+        capture_output=True,
+        timeout=timeout_s,
+        check=False,
+        **options,
+    )
     if check and done.returncode != 0:
-        raise ProcessError(f"{' '.join(done.args)[:1000]} exited with {done.returncode}:\n{done.stdout[-4000:]}{done.stderr[-4000:]}")
+        raise ProcessError(
+            f"{' '.join(done.args)[:1000]} exited with {done.returncode}:\n{done.stdout[-4000:]}{done.stderr[-4000:]}"
+        )
     return done
 
 
@@ -49,8 +64,14 @@ class Process:
     Both outputs are appended to `log_file`, or to a temporary file. `environment` adds to that of this process.
     """
 
-    def __init__(self, *arguments: object, name: str = "", log_file: Path | None = None, cwd: Path | str | None = None,
-                 environment: Mapping[str, str] | None = None) -> None:
+    def __init__(
+        self,
+        *arguments: object,
+        name: str = "",
+        log_file: Path | None = None,
+        cwd: Path | str | None = None,
+        environment: Mapping[str, str] | None = None,
+    ) -> None:
         self.arguments, self.name = list(arguments), name or Path(str(arguments[0])).name
         self.cwd, self.environment = cwd, dict(environment or {})
         self._log = open(log_file, "a+b") if log_file else tempfile.TemporaryFile("a+b")
@@ -77,8 +98,14 @@ class Process:
         """Does not wait. The flags apply to this run only."""
         assert not self.runs(), f"{self.name} runs already"
         self._log_start = self._log.seek(0, os.SEEK_END)
-        self._child = spawn([*self.command(), *flags], stdin=subprocess.DEVNULL, stdout=self._log, stderr=self._log,
-                            cwd=self.cwd, env=os.environ | self.environment)
+        self._child = spawn(
+            [*self.command(), *flags],
+            stdin=subprocess.DEVNULL,
+            stdout=self._log,
+            stderr=self._log,
+            cwd=self.cwd,
+            env=os.environ | self.environment,
+        )
         self.should_run = True
         return self
 
@@ -140,6 +167,7 @@ class Process:
 
     def until(self, what: str, condition: Callable[[], T | None], **options: Any) -> T:
         """`polling.until` that fails at once when the process ends, and shows the log after a timeout."""
+
         def holds() -> T | None:
             ran, result = self.runs(), None
             try:

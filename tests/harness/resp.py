@@ -1,4 +1,5 @@
 """A client of RESP2 and RESP3 that distinguishes a refused command from an unanswered one."""
+
 import socket
 import ssl
 from typing import Any, Self
@@ -47,7 +48,7 @@ def recorded(frame: Frame) -> Any:
         return None
     if kind in "*%":
         items = list(map(recorded, content))
-        return items if kind == "*" else {"map": [items[i:i + 2] for i in range(0, len(items), 2)]}
+        return items if kind == "*" else {"map": [items[i : i + 2] for i in range(0, len(items), 2)]}
     assert kind in "+-:$", f"recordings have no notation for {frame}"
     if kind == "$":
         return {"bulk": content.decode(errors="backslashreplace")}

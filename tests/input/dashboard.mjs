@@ -9,13 +9,25 @@ class Element {
   createTBody = () => this;
   addEventListener = (_, listener) => (this.submit = listener);
   replaceChildren = (found) => {
-    console.log(JSON.stringify(found.children?.map((row) => row.children.map((cell) => cell.textContent)) ?? found));
+    console.log(
+      JSON.stringify(
+        found.children?.map((row) => row.children.map((cell) => cell.textContent)) ?? found,
+      ),
+    );
     process.exit(0);
   };
 }
 
-const elements = { look: new Element(), found: new Element(), kind: { value: kind }, name: { value: name } };
+const elements = {
+  look: new Element(),
+  found: new Element(),
+  kind: { value: kind },
+  name: { value: name },
+};
 const document = { getElementById: (id) => elements[id], createElement: () => new Element() };
 const relative = (path, how) => fetch(origin + path, how);
-new Function('document', 'fetch', await (await relative('/dashboard/lookup.js')).text())(document, relative);
+new Function('document', 'fetch', await (await relative('/dashboard/lookup.js')).text())(
+  document,
+  relative,
+);
 elements.look.submit({ preventDefault() {} });

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """stories.py KAHUNA: a real node refuses requests that cannot be meant, shows any name, and outlasts slow readers."""
+
 import base64
 import contextlib
 import http.client
@@ -27,8 +28,28 @@ FLAGS = ["--partitions", 2, "--retention-s", RETENTION_S, "--flush-mib", 1]
 CLUSTER = Cluster(PROGRAM, 1, protocols=["http"], flags=FLAGS)
 HTTP = CLUSTER.endpoints("http")
 os.environ["KAHUNA_ENDPOINTS"] = CLUSTER.endpoints()
-NAMES = [b"n/a", b"n/a ", b"n/a\n", b"n/a\\n", b"n/a\x1b[2J", b"n/a\xc2\x9b", b"n/a\xe2\x80\x8b", b"n/a\xfe", b"n/a\xff"]
-SHOWN = ["n/a", r'"n/a\n"', r'"n/a\x1b[2J"', '"n/a "', r"n/a\n", r'"n/a\u009b"', r'"n/a\u200b"', r'"n/a\xfe"', r'"n/a\xff"']
+NAMES = [
+    b"n/a",
+    b"n/a ",
+    b"n/a\n",
+    b"n/a\\n",
+    b"n/a\x1b[2J",
+    b"n/a\xc2\x9b",
+    b"n/a\xe2\x80\x8b",
+    b"n/a\xfe",
+    b"n/a\xff",
+]
+SHOWN = [
+    "n/a",
+    r'"n/a\n"',
+    r'"n/a\x1b[2J"',
+    '"n/a "',
+    r"n/a\n",
+    r'"n/a\u009b"',
+    r'"n/a\u200b"',
+    r'"n/a\xfe"',
+    r'"n/a\xff"',
+]
 
 TYPESCRIPT_READER = b"""
 const client = new (require('./clients/typescript/src').Client)({ timeoutMs: 60000 });
@@ -56,7 +77,9 @@ def on_terminal(*words: str | bytes) -> list[str]:
     return shown.decode().split("\r\n")[:-1]
 
 
-def rest(method: str, path: str, *headers: tuple[str, str], body: bytes = b"") -> tuple[int, bytes, http.client.HTTPMessage]:
+def rest(
+    method: str, path: str, *headers: tuple[str, str], body: bytes = b""
+) -> tuple[int, bytes, http.client.HTTPMessage]:
     connection = http.client.HTTPConnection(HTTP, timeout=60)
     connection.putrequest(method, path)
     for header in (*headers, ("content-length", str(len(body)))):
@@ -69,7 +92,9 @@ def rest(method: str, path: str, *headers: tuple[str, str], body: bytes = b"") -
 
 
 def dashboard(kind: str, name: str) -> list[list[str]]:
-    found: list[list[str]] = json.loads(subprocess.check_output(["node", HERE / "dashboard.mjs", f"http://{HTTP}", kind, name]))
+    found: list[list[str]] = json.loads(
+        subprocess.check_output(["node", HERE / "dashboard.mjs", f"http://{HTTP}", kind, name])
+    )
     return found
 
 
@@ -85,22 +110,38 @@ class Rest(unittest.TestCase):
         for query in ("cas=0", "revision=7", "tll=5", "ttl=", "ttl=1&ttl=2", "ephemeral=maybe", "watch", "prefix=k"):
             for method in ("PUT", "DELETE"):
                 self.assertEqual(rest(method, f"/v1/keys/kept?{query}")[0], 400, (method, query))
-        for headers in ([("if-match", "")], [("if-none-match", "")], [("if-match", '"0"'), ("if-match", "*")],
-                        [("if-none-match", "zero")], [("content-range", "bytes 0-1/3")],
-                        [("if-unmodified-since", "Mon, 21 Dec 2026 08:30:00 GMT")]):
+        for headers in (
+            [("if-match", "")],
+            [("if-none-match", "")],
+            [("if-match", '"0"'), ("if-match", "*")],
+            [("if-none-match", "zero")],
+            [("content-range", "bytes 0-1/3")],
+            [("if-unmodified-since", "Mon, 21 Dec 2026 08:30:00 GMT")],
+        ):
             for method in ("PUT", "DELETE"):
                 self.assertEqual(rest(method, "/v1/keys/kept", *headers)[0], 400, (method, headers))
         self.assertEqual(rest("PUT", "/v1/keys/kept", ("content-encoding", "gzip"))[0], 415)
-        self.assertEqual([rest("DELETE", f"/v1/keys/{key}", ("if-none-match", "*"))[0] for key in ("kept", "no")], [412, 404])
+        self.assertEqual(
+            [rest("DELETE", f"/v1/keys/{key}", ("if-none-match", "*"))[0] for key in ("kept", "no")], [412, 404]
+        )
         self.assertEqual(cli("get", "kept"), b"old\n")
 
     def test_writes_take_lists_of_etags_and_compare_strongly(self) -> None:
         def write(method: str, match: str | None = None, none: str | None = None) -> int:
             headers = [(name, tags) for name, tags in (("if-match", match), ("if-none-match", none)) if tags]
             return rest(method, "/v1/keys/tagged", *headers)[0]
-        self.assertEqual([write("PUT", '"0", "1"'), write("DELETE", '"0", "1"'), write("PUT", none='"0"')], [412, 404, 200])
+
+        self.assertEqual(
+            [write("PUT", '"0", "1"'), write("DELETE", '"0", "1"'), write("PUT", none='"0"')], [412, 404, 200]
+        )
         for method in "PUT", "DELETE":
-            for match, none in (('W/"0"', None), ('"other"', None), ('"1", "2"', None), (None, '"5", W/"0"'), ('"0"', "*")):
+            for match, none in (
+                ('W/"0"', None),
+                ('"other"', None),
+                ('"1", "2"', None),
+                (None, '"5", W/"0"'),
+                ('"0"', "*"),
+            ):
                 self.assertEqual(write(method, match, none), 412, (method, match, none))
         self.assertEqual([write("PUT", '"7", "0"'), write("PUT", "*", '"0"'), write("DELETE", '"1","2"')], [200] * 3)
         self.assertEqual(write("GET"), 404)
@@ -120,7 +161,9 @@ class Rest(unittest.TestCase):
         for tags in ('"0"', 'W/"7", "0"', "*"):
             status, _, headers = rest("GET", "/v1/keys/cached", ("if-none-match", tags))
             self.assertEqual((status, headers["content-length"]), (304, None))
-        self.assertEqual([rest("GET", "/v1/keys/cached", ("if-match", tag))[0] for tag in ('"0"', '"1"', "")], [200, 412, 400])
+        self.assertEqual(
+            [rest("GET", "/v1/keys/cached", ("if-match", tag))[0] for tag in ('"0"', '"1"', "")], [200, 412, 400]
+        )
         for path in ("/livez", "/v1/cluster/health/", "/v1/keys/cached?watch", "/v1/openapi.json"):
             self.assertEqual(rest("HEAD", path)[:2], (200, b""))
         _, _, headers = rest("HEAD", "/v1/keys/cached")
@@ -151,7 +194,9 @@ class Names(unittest.TestCase):
 
     def test_rest_lists_exact_keys(self) -> None:
         keys = json.loads(rest("GET", "/v1/keys?prefix=" + urllib.parse.quote("n/"))[1])["keys"]
-        self.assertEqual([base64.b64decode(each.get("key_base64", "")) or each["key"].encode() for each in keys], sorted(NAMES))
+        self.assertEqual(
+            [base64.b64decode(each.get("key_base64", "")) or each["key"].encode() for each in keys], sorted(NAMES)
+        )
 
     def test_the_dashboard_shows_exact_names_and_numbers(self) -> None:
         self.assertEqual([row[0] for row in dashboard("keys", "n/")], SHOWN)
@@ -171,12 +216,17 @@ class Expiries(unittest.TestCase):
         gets = b"\nget due/lease\nget due/ttl\n"
         with_own = json.loads(cli("txn", "--json", given=gets + b"put due/z v --ttl 1h\nget due/z\n"))["results"]
         self.assertEqual(with_own[3]["ttl_ms"], 3_600_000)
-        for entries in (with_own, json.loads(cli("txn", "--json", given=gets))["results"],
-                        json.loads(cli("scan", "due", "--json"))["items"],
-                        json.loads(cli("scan", "due", "--json", "--from", "due/a"))["items"],
-                        [json.loads(cli("get", key, "--json", "--revision", "0")) for key in ("due/lease", "due/ttl")]):
-            self.assertEqual([(each.get("lease"), round(each.get("ttl_ms", 0) / 3_600_000)) for each in entries[:2]],
-                             [(lease, 0), (None, 1)])
+        for entries in (
+            with_own,
+            json.loads(cli("txn", "--json", given=gets))["results"],
+            json.loads(cli("scan", "due", "--json"))["items"],
+            json.loads(cli("scan", "due", "--json", "--from", "due/a"))["items"],
+            [json.loads(cli("get", key, "--json", "--revision", "0")) for key in ("due/lease", "due/ttl")],
+        ):
+            self.assertEqual(
+                [(each.get("lease"), round(each.get("ttl_ms", 0) / 3_600_000)) for each in entries[:2]],
+                [(lease, 0), (None, 1)],
+            )
 
 
 class ShellFiles(unittest.TestCase):
@@ -199,7 +249,9 @@ class ShellFiles(unittest.TestCase):
 
     def test_other_line_breaks_and_code_pages_are_named(self) -> None:
         for end in "\v\f\x85\u2028\u2029":
-            done = subprocess.run(command("shell"), input=f"put joined 1{end}put b 2".encode(), capture_output=True, check=False)
+            done = subprocess.run(
+                command("shell"), input=f"put joined 1{end}put b 2".encode(), capture_output=True, check=False
+            )
             self.assertIn(b"ends no line", done.stderr)
         self.assertEqual(rest("GET", "/v1/keys/joined")[0], 404)
         done = subprocess.run(command("shell"), input=self.TEXT.encode("latin-1"), capture_output=True, check=True)
@@ -214,13 +266,28 @@ class TypedNumbers(unittest.TestCase):
         self.assertEqual(rest("GET", "/dashboard/top?limit=%20010")[0], 200)
 
     def test_the_dashboard_reads_seconds_or_names_the_cause(self) -> None:
-        expected = {" 010\xa0": "^10000$", "1,5": "^1500$", "0.125": "^125$", "1e3": "^1000000$", "": "^undefined$", "3,600": "ambiguous",
-                    "86.400": "ambiguous", "0x10": "not a number", "-1": "not a number", "5m": "not a number",
-                    "0": "below", "1e99": "too long"}
+        expected = {
+            " 010\xa0": "^10000$",
+            "1,5": "^1500$",
+            "0.125": "^125$",
+            "1e3": "^1000000$",
+            "": "^undefined$",
+            "3,600": "ambiguous",
+            "86.400": "ambiguous",
+            "0x10": "not a number",
+            "-1": "not a number",
+            "5m": "not a number",
+            "0": "below",
+            "1e99": "too long",
+        }
         source = """const { millisIn } = require('./kahuna/gateway/operators/page/seconds');
                     for (const each of %s) try { console.log(String(millisIn(each))); } catch (error) { console.log(error.message); }"""
-        script = subprocess.check_output(["esbuild", "--bundle"], input=source % json.dumps(list(expected)), cwd=HERE.parents[1], text=True)
-        for line, pattern in zip(subprocess.check_output(["node"], input=script, text=True).splitlines(), expected.values(), strict=True):
+        script = subprocess.check_output(
+            ["esbuild", "--bundle"], input=source % json.dumps(list(expected)), cwd=HERE.parents[1], text=True
+        )
+        for line, pattern in zip(
+            subprocess.check_output(["node"], input=script, text=True).splitlines(), expected.values(), strict=True
+        ):
             self.assertRegex(line, pattern)
 
 
@@ -235,13 +302,18 @@ class SlowReaders(unittest.TestCase):
         readers.append(["node", script.name])
 
         def read_slowly(reader: list[str | bytes] | None) -> None:
-            with (Cluster(PROGRAM, 1, flags=FLAGS) as cluster, kahuna.Client(cluster.endpoints(), timeout=60) as db,
-                  contextlib.ExitStack() as stack):
+            with (
+                Cluster(PROGRAM, 1, flags=FLAGS) as cluster,
+                kahuna.Client(cluster.endpoints(), timeout=60) as db,
+                contextlib.ExitStack() as stack,
+            ):
                 cluster.run("import", "-", "--timeout", 60, input=entries)
                 earlier = db.now()
                 time.sleep(0.2)
                 environment = os.environ | {"KAHUNA_ENDPOINTS": cluster.endpoints()}
-                process = stack.enter_context(spawn(reader, stdout=subprocess.PIPE, env=environment)) if reader else None
+                process = (
+                    stack.enter_context(spawn(reader, stdout=subprocess.PIPE, env=environment)) if reader else None
+                )
                 lines = iter(process.stdout or ()) if process else db.keys("slow/")
                 next(lines)
                 time.sleep(RETENTION_S + 2)
@@ -268,8 +340,10 @@ class SlowReaders(unittest.TestCase):
 
     def test_a_pause_in_a_pipe_counts_against_no_timeout(self) -> None:
         cli("import", "-", given=b"key,value\n" + b"".join(b"paused/%04d,%s\n" % (i, b"v" * 999) for i in range(600)))
-        lines = ["$0 scan paused --timeout 10 | (sleep 11; wc -l)",
-                 "(echo get ready; sleep 11; echo :exists paused/0000) | $0 shell --keep-going --timeout 10"]
+        lines = [
+            "$0 scan paused --timeout 10 | (sleep 11; wc -l)",
+            "(echo get ready; sleep 11; echo :exists paused/0000) | $0 shell --keep-going --timeout 10",
+        ]
         pipes = [spawn(["sh", "-c", line, PROGRAM], stdout=subprocess.PIPE, stderr=subprocess.PIPE) for line in lines]
         self.assertEqual([pipe.communicate()[0] for pipe in pipes], [b"600\n", b"yes\n"])
 

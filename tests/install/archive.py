@@ -1,5 +1,6 @@
 #!/usr/bin/python3 -B
 """Makes the archive and the wheels. Each program must run a seed with its own libraries, and have a licence notice for each."""
+
 import pathlib
 import platform
 import re
@@ -12,17 +13,29 @@ from install.steps import BUILD, PLACE, SOURCE, run
 
 def check(prefix):
     program = prefix / "bin/kahuna"
-    loaded = run(program, env={"LD_TRACE_LOADED_OBJECTS": "1", "LD_PRELOAD": "libcurl.so.4"})  # as after a request to S3
+    loaded = run(
+        program, env={"LD_TRACE_LOADED_OBJECTS": "1", "LD_PRELOAD": "libcurl.so.4"}
+    )  # as after a request to S3
     assert "libcurl.so.4 =>" in loaded, loaded
     for name, path in re.findall(r"(\S+) => (.*?)(?: \(0x.*)?$", loaded, re.MULTILINE):
         assert path.startswith(str(prefix)) or re.match(r"lib(c|m|dl|rt|pthread|resolv)\.so", name), (name, path)
     assert re.fullmatch(r"kahuna [\d.]+ \(commit \S+\)\nRocksDB [\d.]+ \(.+\)\n", run(program, "version"))
-    hashes = {re.search(r"hash=\w+", run(each, "sim", "--seed", "7", "--spec", "engine=rocks"))[0]
-              for each in (program, BUILD / "bin/kahuna")}
+    hashes = {
+        re.search(r"hash=\w+", run(each, "sim", "--seed", "7", "--spec", "engine=rocks"))[0]
+        for each in (program, BUILD / "bin/kahuna")
+    }
     assert len(hashes) == 1, hashes
     doc = prefix / "share/doc/kahuna"
     assert "glibc 2." in (doc / "REQUIREMENTS").read_text()
-    for library in "librocksdb", "libssl", "libcurl", "libboost", "libflatbuffers", "libstdc++", *re.findall("libmimalloc", loaded):
+    for library in (
+        "librocksdb",
+        "libssl",
+        "libcurl",
+        "libboost",
+        "libflatbuffers",
+        "libstdc++",
+        *re.findall("libmimalloc", loaded),
+    ):
         assert "opyright" in next(doc.glob(f"notices/{library}*.txt")).read_text(), library
 
 
@@ -36,7 +49,9 @@ run("tar", "-xf", archive, "-C", PLACE / "a prefix", "--strip-components=1")
 check(PLACE / "a prefix")
 client = run(SOURCE / "deploy/archive/client.py", PLACE).strip()
 assert all(re.match(r"kahuna(_client-.*\.dist-info)?/", name) for name in zipfile.ZipFile(client).namelist())
-assert all(re.match(r"kahuna_server-.*\.(dist-info|data/(scripts|data))/", name) for name in zipfile.ZipFile(wheel).namelist())
+assert all(
+    re.match(r"kahuna_server-.*\.(dist-info|data/(scripts|data))/", name) for name in zipfile.ZipFile(wheel).namelist()
+)
 run(sys.executable, "-m", "pip", "install", "--no-index", "--target", PLACE / "installed", *PLACE.glob("*.whl"))
 run(sys.executable, "-c", "import kahuna.aio, kahuna.testing", env={"PYTHONPATH": str(PLACE / "installed")})
 assert "[pytest11]" in next(PLACE.glob("installed/kahuna_client-*/entry_points.txt")).read_text()

@@ -4,6 +4,7 @@
 The test stands in for the kubelet and for the controllers of StatefulSets and Jobs. The store of the API server is a node of
 Kahuna. The objects of cert-manager and of the Prometheus Operator are only rendered.
 """
+
 import base64
 import contextlib
 import datetime
@@ -43,11 +44,22 @@ def start_api_server(stack: contextlib.ExitStack) -> None:
     port = reserve_port()
     issue("accounts", "/CN=accounts", None)
     pathlib.Path("tokens").write_text("secret,admin,1,system:masters\n")
-    server = stack.enter_context(Process(
-        "kube-apiserver", f"--etcd-servers=http://{store.endpoints('etcd')}", "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1",
-        "--endpoint-reconciler-type=none", f"--secure-port={port}", "--cert-dir=api", "--token-auth-file=tokens",
-        "--service-account-issuer=local", "--service-account-key-file=accounts.pem", "--service-account-signing-key-file=accounts.key",
-        "--service-cluster-ip-range=10.0.0.0/24"))
+    server = stack.enter_context(
+        Process(
+            "kube-apiserver",
+            f"--etcd-servers=http://{store.endpoints('etcd')}",
+            "--bind-address=127.0.0.1",
+            "--advertise-address=127.0.0.1",
+            "--endpoint-reconciler-type=none",
+            f"--secure-port={port}",
+            "--cert-dir=api",
+            "--token-auth-file=tokens",
+            "--service-account-issuer=local",
+            "--service-account-key-file=accounts.pem",
+            "--service-account-signing-key-file=accounts.key",
+            "--service-cluster-ip-range=10.0.0.0/24",
+        )
+    )
     os.environ |= {"KUBECONFIG": str(PLACE / "kubeconfig"), "HOME": str(PLACE)}
     kubectl("config", "set-cluster", "local", f"--server=https://127.0.0.1:{port}", "--insecure-skip-tls-verify")
     kubectl("config", "set-credentials", "admin", "--token=secret")
@@ -57,13 +69,18 @@ def start_api_server(stack: contextlib.ExitStack) -> None:
 
 
 def secret_of(name: str) -> dict[str, bytes]:
-    return {key: base64.b64decode(value) for key, value in json.loads(kubectl("get", "secret", name, "-ojson"))["data"].items()}
+    return {
+        key: base64.b64decode(value)
+        for key, value in json.loads(kubectl("get", "secret", name, "-ojson"))["data"].items()
+    }
 
 
 class Container:
     def __init__(self, network: Network, name: str, pod: Object, spec: Object) -> None:
         self.network, self.spec, self.host = network, spec, f"{name}.kahuna-nodes.{NAMESPACE}.svc"
-        self.paths = {mount["mountPath"]: PLACE / "pods" / name / mount["name"] for mount in spec.get("volumeMounts", [])}
+        self.paths = {
+            mount["mountPath"]: PLACE / "pods" / name / mount["name"] for mount in spec.get("volumeMounts", [])
+        }
         for volume in pod.get("volumes", []):
             (folder := PLACE / "pods" / name / volume["name"]).mkdir(parents=True, exist_ok=True)
             for key, content in secret_of(volume["secret"]["secretName"]).items():
@@ -96,7 +113,11 @@ class Controllers:
         for spec in pod.get("initContainers", []):
             Container(self.network, f"kahuna-{number}", pod, spec).execute()
         container = Container(self.network, f"kahuna-{number}", pod, pod["containers"][0])
-        return pod, container, self.stack.enter_context(Process(*container.words(), name=f"kahuna-{number}", environment=container.env))
+        return (
+            pod,
+            container,
+            self.stack.enter_context(Process(*container.words(), name=f"kahuna-{number}", environment=container.env)),
+        )
 
     def stop_pod(self, number: int) -> None:
         _, container, process = self.pods[number]
@@ -118,7 +139,9 @@ class Controllers:
         while len(self.pods) > spec["replicas"]:
             self.stop_pod(len(self.pods) - 1)
             self.pods.pop()
-        self.pods += [self.start_pod(number, spec["template"]["spec"]) for number in range(len(self.pods), spec["replicas"])]
+        self.pods += [
+            self.start_pod(number, spec["template"]["spec"]) for number in range(len(self.pods), spec["replicas"])
+        ]
         self.await_ready()
         for number in reversed(range(len(self.pods))):
             if self.pods[number][0] != spec["template"]["spec"]:
@@ -135,8 +158,12 @@ class Controllers:
                 self.reconcile()
             print(Container(self.network, name, pod, pod["containers"][0]).execute(), end="")
             now = datetime.datetime.now(datetime.UTC).strftime("%FT%TZ")
-            status = {"startTime": now, "completionTime": now, "succeeded": 1,
-                      "conditions": [{"type": kind, "status": "True"} for kind in ("SuccessCriteriaMet", "Complete")]}
+            status = {
+                "startTime": now,
+                "completionTime": now,
+                "succeeded": 1,
+                "conditions": [{"type": kind, "status": "True"} for kind in ("SuccessCriteriaMet", "Complete")],
+            }
             kubectl("patch", "job", name, "--subresource=status", "--type=merge", "-p", json.dumps({"status": status}))
 
     def helm(self, *values: str) -> None:
@@ -182,12 +209,23 @@ class Writer:
 def check_rendering() -> None:
     before = (SOURCE / "deploy/kubernetes/kahuna.yaml").read_text()
     run(SOURCE / "deploy/helm/generate")
-    assert (SOURCE / "deploy/kubernetes/kahuna.yaml").read_text() == before, "the manifest was outdated, and is rewritten"
+    assert (SOURCE / "deploy/kubernetes/kahuna.yaml").read_text() == before, (
+        "the manifest was outdated, and is rewritten"
+    )
     kubectl("apply", "--dry-run=server", "--validate=strict", "-f", SOURCE / "deploy/kubernetes/kahuna.yaml")
     run("helm", "lint", "--strict", CHART)
-    rendered = run("helm", "template", "kahuna", CHART, "--set=tls.issuerRef.name=ca,monitoring.podMonitor=true,monitoring.alerts=true").stdout
+    rendered = run(
+        "helm",
+        "template",
+        "kahuna",
+        CHART,
+        "--set=tls.issuerRef.name=ca,monitoring.podMonitor=true,monitoring.alerts=true",
+    ).stdout
     objects = {each["kind"]: each["spec"] for each in yaml.safe_load_all(rendered) if each}
-    assert objects["Certificate"]["secretName"] == objects["StatefulSet"]["template"]["spec"]["volumes"][0]["secret"]["secretName"]
+    assert (
+        objects["Certificate"]["secretName"]
+        == objects["StatefulSet"]["template"]["spec"]["volumes"][0]["secret"]["secretName"]
+    )
     assert objects["PodMonitor"]["podMetricsEndpoints"][0]["scheme"] == "https"
     assert objects["PrometheusRule"] == yaml.safe_load((SOURCE / "deploy/prometheus/alerts.yml").read_text())
     assert "users need TLS" in run("helm", "template", CHART, "--set=users.rootPasswordSecret=root", check=False).stderr
@@ -196,11 +234,27 @@ def check_rendering() -> None:
 def create_secrets(s3_port: int) -> None:
     issue("ca", "/CN=ca", None)
     issue("nodes", "/OU=kahuna-node/CN=kahuna")
-    kubectl("create", "secret", "generic", "tls", "--from-file=tls.crt=nodes.pem", "--from-file=tls.key=nodes.key", "--from-file=ca.crt=ca.pem")
+    kubectl(
+        "create",
+        "secret",
+        "generic",
+        "tls",
+        "--from-file=tls.crt=nodes.pem",
+        "--from-file=tls.key=nodes.key",
+        "--from-file=ca.crt=ca.pem",
+    )
     kubectl("create", "secret", "generic", "root", "--from-literal=password=a password of root")
     kubectl("create", "secret", "generic", "key", f"--from-literal=key={os.urandom(32).hex()}")
-    kubectl("create", "secret", "generic", "s3", f"--from-literal=AWS_ACCESS_KEY_ID={KEY_ID}", f"--from-literal=AWS_SECRET_ACCESS_KEY={SECRET}",
-            f"--from-literal=AWS_ENDPOINT_URL=http://127.0.0.1:{s3_port}", "--from-literal=AWS_REGION=us-east-1")
+    kubectl(
+        "create",
+        "secret",
+        "generic",
+        "s3",
+        f"--from-literal=AWS_ACCESS_KEY_ID={KEY_ID}",
+        f"--from-literal=AWS_SECRET_ACCESS_KEY={SECRET}",
+        f"--from-literal=AWS_ENDPOINT_URL=http://127.0.0.1:{s3_port}",
+        "--from-literal=AWS_REGION=us-east-1",
+    )
 
 
 def main() -> None:
@@ -221,8 +275,14 @@ def main() -> None:
             cluster.helm("tls.optional=false", "users.rootPasswordSecret=root", *backups)
             cluster.helm("replicas=5")
             cluster.helm("replicas=3")
-        assert [each["state"] for each in json.loads(cluster.kahuna("members", "list", "--json"))] == ["member"] * 3 + ["removed"] * 2
-        assert {each["status"]["zone"] for each in json.loads(cluster.kahuna("status", "--json"))} == {"zone-a", "zone-b", "zone-c"}
+        assert [each["state"] for each in json.loads(cluster.kahuna("members", "list", "--json"))] == ["member"] * 3 + [
+            "removed"
+        ] * 2
+        assert {each["status"]["zone"] for each in json.loads(cluster.kahuna("status", "--json"))} == {
+            "zone-a",
+            "zone-b",
+            "zone-c",
+        }
         counter = cluster.kahuna("get", "counter")
         cluster.kahuna("backup", f"s3://{BUCKET}/chart", "--key-file=/etc/kahuna/backup/key")
 

@@ -1,5 +1,6 @@
 #!/usr/bin/python3 -B
 """Runs the commands, variables and probes of the image, the compose file and the Kubernetes manifest, without containers."""
+
 import json
 import os
 import pathlib
@@ -19,7 +20,10 @@ from install.steps import BUILD, PLACE, SOURCE, run, start, until_success
 def check(containers, volume, probes=(), founders=3, restores=False):
     """`containers` maps each host name to its arguments and variables. `probes` are (port, path)."""
     network = Network()
-    environments = {host: network.environment(host, variables, {volume: PLACE / host}) for host, (_, variables) in containers.items()}
+    environments = {
+        host: network.environment(host, variables, {volume: PLACE / host})
+        for host, (_, variables) in containers.items()
+    }
 
     def start_all():
         nodes = []
@@ -29,7 +33,9 @@ def check(containers, volume, probes=(), founders=3, restores=False):
             (PLACE / host / "lost+found").mkdir(parents=True)
             nodes.append(start("env", *ENTRYPOINT, *(network.translate(host, word, {}) for word in arguments), env=env))
             if len(nodes) < min(len(containers), founders) and not os.path.exists(PLACE / "backups"):
-                until_success("curl", "-f", env["KAHUNA_HTTP"] + "/livez", env=env)  # a waiting founder is alive, but not healthy
+                until_success(
+                    "curl", "-f", env["KAHUNA_HTTP"] + "/livez", env=env
+                )  # a waiting founder is alive, but not healthy
                 run(*HEALTHCHECK, env=env, status=1)
         return nodes
 
@@ -63,8 +69,13 @@ def check_compose():
     [volume] = {service["volumes"][0].removeprefix(name + ":") for name, service in services.items()}
     containers = {}
     for name, service in services.items():
-        variables = {key: value.replace("${COMPOSE_PROJECT_NAME:-kahuna}", "kahuna") for key, value in service["environment"].items()}
-        assert f"kahuna-{name}-1" in variables["KAHUNA_HOST_WHITELIST"].split(","), "Prometheus may use the container's name"
+        variables = {
+            key: value.replace("${COMPOSE_PROJECT_NAME:-kahuna}", "kahuna")
+            for key, value in service["environment"].items()
+        }
+        assert f"kahuna-{name}-1" in variables["KAHUNA_HOST_WHITELIST"].split(","), (
+            "Prometheus may use the container's name"
+        )
         assert service["command"][-1] + ":6379" in service["ports"], "Sentinel names a published port"
         containers[name] = service["command"], variables
     check(containers, volume, restores=True)
@@ -74,8 +85,9 @@ def check_kubernetes():
     *_, stateful = yaml.safe_load_all((SOURCE / "deploy/kubernetes/kahuna.yaml").read_text())
     spec, pods = stateful["spec"], {}
     assert "kubernetes.io/arch" not in str(spec), "the image exists for both processors"
-    assert (SOURCE / "deploy/helm/kahuna/files/alerts.yml").read_text() == (SOURCE / "deploy/prometheus/alerts.yml").read_text(), \
-        "run deploy/helm/generate"
+    assert (SOURCE / "deploy/helm/kahuna/files/alerts.yml").read_text() == (
+        SOURCE / "deploy/prometheus/alerts.yml"
+    ).read_text(), "run deploy/helm/generate"
     [container] = spec["template"]["spec"]["containers"]
     for number in range(spec["replicas"] + 2):  # as after `kubectl scale`
         name = f"{stateful['metadata']['name']}-{number}"
@@ -88,8 +100,15 @@ def check_kubernetes():
 def check_local():
     """The published ports of a container reach another address than its loopback."""
     port = reserve_range(10).start
-    local = start("env", *ENTRYPOINT, "local", "--nodes=1", f"--base-port={port}", f"--data={PLACE}/local",
-                  env=Network().environment("local", {}, {VOLUME: PLACE}))
+    local = start(
+        "env",
+        *ENTRYPOINT,
+        "local",
+        "--nodes=1",
+        f"--base-port={port}",
+        f"--data={PLACE}/local",
+        env=Network().environment("local", {}, {VOLUME: PLACE}),
+    )
     until_success(BUILD / "bin/kahuna", "put", "a", "b", f"--endpoints=127.0.0.2:{port}")
     until_success("curl", "-f", "--noproxy", "*", f"127.0.0.2:{port + 2}/v1/keys/a")
     local.terminate()
@@ -103,7 +122,16 @@ def check_limits():
     with tempfile.TemporaryDirectory() as folder:
         os.chmod(folder, 0o755)
         program = shutil.copy(BUILD / "bin/kahuna", folder)
-        server = ["setpriv", "--reuid=48211", "--regid=0", "--clear-groups", program, "server", "--listen=127.0.0.1:0", f"--data={folder}/data"]
+        server = [
+            "setpriv",
+            "--reuid=48211",
+            "--regid=0",
+            "--clear-groups",
+            program,
+            "server",
+            "--listen=127.0.0.1:0",
+            f"--data={folder}/data",
+        ]
         said = attempt(*server, check=False).stderr
         assert "belongs to user 0" in said and "chown -R 48211:0" in said, said
         os.chmod(folder, 0o775)

@@ -1,5 +1,6 @@
 #!/usr/bin/python3 -B
 """Installs the library, builds and runs the examples against it, and configures the project that uses FetchContent."""
+
 import contextlib
 import os
 import pathlib
@@ -16,22 +17,36 @@ from install.steps import BUILD, PLACE, SOURCE, run, start, until_success
 def check_guide():
     """The guide opens with lines of the example that check_installed() builds and runs."""
     excerpt = re.search(r"(?s)```cpp\n(.*?)```", (SOURCE / "docs/guides/cpp-library.md").read_text())[1]
-    assert textwrap.indent(excerpt, "  ") in (SOURCE / "examples/client.cc").read_text(), "the guide differs from examples/client.cc"
+    assert textwrap.indent(excerpt, "  ") in (SOURCE / "examples/client.cc").read_text(), (
+        "the guide differs from examples/client.cc"
+    )
 
 
 def check_installed():
     # The installation must work in another place than the one that it was made for.
     run("cmake", "--install", BUILD, "--component", "library", "--prefix", PLACE / "first")
     prefix, built = (PLACE / "first").rename(PLACE / "moved prefix"), PLACE / "examples"
-    run("cmake", "-GNinja", "-S", prefix / "share/doc/libkahuna-dev/examples", "-B", built, f"-DCMAKE_PREFIX_PATH={prefix}",
+    run(
+        "cmake",
+        "-GNinja",
+        "-S",
+        prefix / "share/doc/libkahuna-dev/examples",
+        "-B",
+        built,
+        f"-DCMAKE_PREFIX_PATH={prefix}",
         *(["-DCMAKE_CXX_COMPILER_LAUNCHER=ccache"] if shutil.which("ccache") else []),
-        "-DCMAKE_EXE_LINKER_FLAGS=-Wl,--strip-debug")
+        "-DCMAKE_EXE_LINKER_FLAGS=-Wl,--strip-debug",
+    )
     assert f"{SOURCE}/" not in (built / "build.ninja").read_text()
-    run("ninja", "-C", built, "-j2", env=os.environ | {"CCACHE_BASEDIR": str(PLACE)})  # so that a later run hits the cache
+    run(
+        "ninja", "-C", built, "-j2", env=os.environ | {"CCACHE_BASEDIR": str(PLACE)}
+    )  # so that a later run hits the cache
 
     assert run(built / "state_machine") == "".join(f"replica {i}: words outlive leaders\n" for i in (1, 2, 3))
     assert run(built / "protocol") == "100 seeds pass\n"
-    assert re.fullmatch(r"seed \d+ fails: paid 20, booked 2[1-9]\n", run(built / "protocol", "--no-deduplication", status=1))
+    assert re.fullmatch(
+        r"seed \d+ fails: paid 20, booked 2[1-9]\n", run(built / "protocol", "--no-deduplication", status=1)
+    )
     with contextlib.chdir(PLACE):  # for the report
         assert "an increment is lost" in run(built / "lost_update", status=1)
         assert run(built / "lost_update", "--mended").startswith("200 seeds")
@@ -50,10 +65,23 @@ def check_fetched():
     for folder in ("cmake", "schemas", "runtime", "net", "kahuna", "sim"):
         shutil.copytree(SOURCE / folder, repository / folder)
     shutil.copy(SOURCE / "CMakeLists.txt", repository)
-    for words in ("init -b main", "add .", "-c user.name=test -c user.email=test@example.org commit --no-gpg-sign -m all"):
+    for words in (
+        "init -b main",
+        "add .",
+        "-c user.name=test -c user.email=test@example.org commit --no-gpg-sign -m all",
+    ):
         run("git", *words.split(), cwd=repository)
-    configure = ["cmake", "-GNinja", "-S", SOURCE / "examples/fetch", "-B", built, f"-DKAHUNA_REPOSITORY=file://{repository}",
-                 "-DKAHUNA_COMMIT=main", "-DCMAKE_DISABLE_FIND_PACKAGE_GTest=ON"]
+    configure = [
+        "cmake",
+        "-GNinja",
+        "-S",
+        SOURCE / "examples/fetch",
+        "-B",
+        built,
+        f"-DKAHUNA_REPOSITORY=file://{repository}",
+        "-DKAHUNA_COMMIT=main",
+        "-DCMAKE_DISABLE_FIND_PACKAGE_GTest=ON",
+    ]
     run(*configure, "-DCMAKE_DISABLE_FIND_PACKAGE_RocksDB=ON")
     commands = run("ninja", "-C", built, "-t", "commands")
     libraries = set(re.findall(r"libkahuna_(\w+)\.a", commands))

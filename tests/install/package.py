@@ -1,5 +1,6 @@
 #!/usr/bin/python3 -B
 """Makes the Debian packages and unpacks one. Then it reads the manuals, and starts three nodes as systemd would."""
+
 import gzip
 import os
 import pathlib
@@ -18,8 +19,17 @@ KAHUNA = ROOT / "usr/bin/kahuna"
 
 def unpack():
     builder = {"DEBFULLNAME": "A Builder", "DEBEMAIL": "builder@example.org", "KAHUNA_NAME": "of_the_builder"}
-    run("cpack", "--config", BUILD / "CPackConfig.cmake", "-B", PLACE, "-D", "CPACK_DEBIAN_COMPRESSION_TYPE=zstd",  # faster than gzip
-        env=os.environ | builder, umask=0o077)
+    run(
+        "cpack",
+        "--config",
+        BUILD / "CPackConfig.cmake",
+        "-B",
+        PLACE,
+        "-D",
+        "CPACK_DEBIAN_COMPRESSION_TYPE=zstd",  # faster than gzip
+        env=os.environ | builder,
+        umask=0o077,
+    )
     [program], [library] = PLACE.glob("kahuna_*.deb"), PLACE.glob("libkahuna-dev_*.deb")
     for needed in "librocksdb", "libcurl4", "ca-certificates":
         assert needed in run("dpkg-deb", "-f", program, "Depends"), needed
@@ -50,8 +60,13 @@ def check_manuals():
 def start_unit(number, ports, further=""):
     """Runs the unit's command on the packaged settings, edited as their comments say."""
     settings = (ROOT / "etc/kahuna/kahuna.toml").read_text()
-    edits = {"#founders": "founders", '"n1"': f'"n{number + 1}"', "/var/lib/kahuna": f"{PLACE}/n{number}",
-             '127.0.0.1:2073"': f'127.0.0.1:{ports[number]}"', ":8081": f":{ports[number + 3]}"}
+    edits = {
+        "#founders": "founders",
+        '"n1"': f'"n{number + 1}"',
+        "/var/lib/kahuna": f"{PLACE}/n{number}",
+        '127.0.0.1:2073"': f'127.0.0.1:{ports[number]}"',
+        ":8081": f":{ports[number + 3]}",
+    }
     for old, new in (edits | {f"10.0.0.{i + 1}:2073": f"127.0.0.1:{ports[i]}" for i in range(3)}).items():
         assert old in settings, old
         settings = settings.replace(old, new)

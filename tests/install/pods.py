@@ -2,6 +2,7 @@
 
 Only host names, ports and paths are replaced: by loopback, free ports and temporary directories.
 """
+
 import json
 import os
 import re
@@ -16,8 +17,10 @@ from install.steps import BUILD, SOURCE
 IMAGE = (SOURCE / "deploy/container/Dockerfile").read_text().replace("\\\n", "")
 ENV = dict(re.findall(r"^ENV (\w+)=(.*)", IMAGE, re.MULTILINE))
 [VOLUME] = re.findall(r"^VOLUME (.*)", IMAGE, re.MULTILINE)
-ENTRYPOINT, CMD, HEALTHCHECK = (json.loads(re.findall(rf"^{word} .*?(\[.*)", IMAGE, re.MULTILINE)[0])
-                                for word in ("ENTRYPOINT", "CMD", "HEALTHCHECK"))
+ENTRYPOINT, CMD, HEALTHCHECK = (
+    json.loads(re.findall(rf"^{word} .*?(\[.*)", IMAGE, re.MULTILINE)[0])
+    for word in ("ENTRYPOINT", "CMD", "HEALTHCHECK")
+)
 PORTS = "2073|8081|6379|2379"
 
 
@@ -27,6 +30,7 @@ class Network:
 
     def translate(self, host: str, text: str, paths: Mapping[str, Path]) -> str:
         """`text` as the container of `host` means it."""
+
         def address(match: re.Match[str]) -> str:
             return f"127.0.0.1:{self.ports[host if match[1] in ('0.0.0.0', '127.0.0.1') else match[1], match[2]]}"
 
@@ -42,7 +46,11 @@ class Network:
 
 def variables_of(container: Mapping[str, Any], name: str, namespace: str, zone: str = "") -> dict[str, str]:
     """Resolves the downward API and $(NAME)."""
-    fields = {"metadata.name": name, "metadata.namespace": namespace, "metadata.labels['topology.kubernetes.io/zone']": zone}
+    fields = {
+        "metadata.name": name,
+        "metadata.namespace": namespace,
+        "metadata.labels['topology.kubernetes.io/zone']": zone,
+    }
     variables: dict[str, str] = {}
     for each in container["env"]:
         value = each.get("value") or fields[each["valueFrom"]["fieldRef"]["fieldPath"]]

@@ -1,4 +1,5 @@
 """Steps that the tests of this folder share. Each test takes the build directory as its argument."""
+
 import atexit
 import shutil
 import subprocess

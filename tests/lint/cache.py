@@ -1,4 +1,5 @@
 """Remembers passed checks by content, for all checkouts of a user. An entry is an empty file, so runs need no lock."""
+
 import contextlib
 import functools
 import hashlib
@@ -32,7 +33,9 @@ def first_seen(path: str) -> tuple[int, str]:
 
 @functools.cache
 def own_version() -> str:
-    return digest([path.read_bytes() for path in sorted(Path(__file__).parent.glob("*.py")) if not path.match("*_test.py")])
+    return digest(
+        [path.read_bytes() for path in sorted(Path(__file__).parent.glob("*.py")) if not path.match("*_test.py")]
+    )
 
 
 class Entry:

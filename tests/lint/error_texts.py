@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Finds code that decides by the English text of an error. It must use the error's reason (runtime/reason.h)."""
+
 import os
 import re
 import sys
@@ -15,8 +16,18 @@ ALLOWED = {
 
 if __name__ == "__main__":
     os.chdir(Path(__file__).resolve().parents[2])
-    sources = [(path, CPP) for top in ("kahuna", "net", "runtime") for kind in ("*.h", "*.cc") for path in Path(top).rglob(kind)]
+    sources = [
+        (path, CPP)
+        for top in ("kahuna", "net", "runtime")
+        for kind in ("*.h", "*.cc")
+        for path in Path(top).rglob(kind)
+    ]
     sources += [(path, GO) for path in Path("clients/go").glob("*.go") if not path.stem.endswith("_test")]
-    findings = [f"{path}:{number}: test the error's reason, and not its text" for path, pattern in sources if str(path) not in ALLOWED
-                for number, line in enumerate(path.read_text().splitlines(), 1) if re.search(pattern, line)]
+    findings = [
+        f"{path}:{number}: test the error's reason, and not its text"
+        for path, pattern in sources
+        if str(path) not in ALLOWED
+        for number, line in enumerate(path.read_text().splitlines(), 1)
+        if re.search(pattern, line)
+    ]
     sys.exit("\n".join(findings) or None)

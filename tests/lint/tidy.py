@@ -1,4 +1,5 @@
 """Runs clang-tidy on the units that the cache does not cover."""
+
 import functools
 import json
 import os
@@ -42,11 +43,33 @@ class Tidy:
     def scanned(self, found: list[Unit]) -> list[Unit]:
         """Fills in the inputs. They stay empty if an include is missing, which clang-tidy then reports."""
         database, files = self.scratch / "units.json", [self.main_file([unit]) for unit in found]
-        database.write_text(json.dumps([
-            {"directory": os.getcwd(), "file": file,
-             "arguments": [shutil.which(COMPILER), "-xc++", *unit.flags, "-w", "-c", file, "-o", str(number)]}
-            for number, (unit, file) in enumerate(zip(found, files))]))
-        done = subprocess.run([SCANNER, "-j", str(self.jobs), "-compilation-database", database], capture_output=True, text=True, check=False)
+        database.write_text(
+            json.dumps(
+                [
+                    {
+                        "directory": os.getcwd(),
+                        "file": file,
+                        "arguments": [
+                            shutil.which(COMPILER),
+                            "-xc++",
+                            *unit.flags,
+                            "-w",
+                            "-c",
+                            file,
+                            "-o",
+                            str(number),
+                        ],
+                    }
+                    for number, (unit, file) in enumerate(zip(found, files))
+                ]
+            )
+        )
+        done = subprocess.run(
+            [SCANNER, "-j", str(self.jobs), "-compilation-database", database],
+            capture_output=True,
+            text=True,
+            check=False,
+        )
         for number, rule in re.findall(r"(?m)^(\d+):(.*)", done.stdout.replace("\\\n", "")):
             paths = [re.sub(r"\\(.)", r"\1", path) for path in re.findall(r"(?:\\.|\S)+", rule)]
             found[int(number)].inputs = [real_path(path) for path in paths if not path.startswith(str(self.scratch))]
@@ -67,19 +90,39 @@ class Tidy:
         self.scanned(planned)
         for suffix in ".cc", ".h":
             covered = {path for unit in planned for path in unit.sources + unit.inputs}
-            planned += self.scanned([units.single(file, built) for file in files if file.endswith(suffix) and file not in covered])
+            planned += self.scanned(
+                [units.single(file, built) for file in files if file.endswith(suffix) and file not in covered]
+            )
         return planned
 
     def entry(self, unit: Unit) -> Entry:
-        settings = repr([self.versions, unit.sources, unit.flags, unit.single, [(path, path in self.reported) for path in unit.inputs]])
+        settings = repr(
+            [
+                self.versions,
+                unit.sources,
+                unit.flags,
+                unit.single,
+                [(path, path in self.reported) for path in unit.inputs],
+            ]
+        )
         for folder, name in (self.build, "BUILD"), (Path.cwd(), "SOURCE"):
             settings = settings.replace(str(folder), name)
         return Entry(settings, [".clang-tidy", *unit.inputs])
 
     def passes(self, batch: list[Unit]) -> bool:
         flags = batch[0].flags + [flag for unit in batch for flag in unit.flags if flag not in batch[0].flags]
-        found = findings(TIDY, "--quiet", "--config-file=.clang-tidy", f"--header-filter={self.filter}", self.main_file(batch),
-                         "--", "-xc++", *flags, "-w", GLIBC_TUNABLES=HUGE_PAGES)
+        found = findings(
+            TIDY,
+            "--quiet",
+            "--config-file=.clang-tidy",
+            f"--header-filter={self.filter}",
+            self.main_file(batch),
+            "--",
+            "-xc++",
+            *flags,
+            "-w",
+            GLIBC_TUNABLES=HUGE_PAGES,
+        )
         if not found:
             for unit in batch:
                 if unit.inputs:
@@ -97,7 +140,12 @@ class Tidy:
         parts = [[unit] for unit in suspects] + [[unit for unit in batch if unit not in suspects]]
         passed = all([self.passes(part) for part in parts if part])
         if passed:
-            print("lint: some units pass only apart, which is slower. Together:", *re.findall(".*error:.*", found)[:3], sep="\n  ", flush=True)
+            print(
+                "lint: some units pass only apart, which is slower. Together:",
+                *re.findall(".*error:.*", found)[:3],
+                sep="\n  ",
+                flush=True,
+            )
         return passed
 
 
@@ -109,4 +157,6 @@ def clang_tidy(files: list[str], reported: list[str], build: Path, jobs: int, si
         tidy = Tidy(reported, build, jobs, Path(scratch))
         pending = [unit for unit in tidy.plan(paths, singly) if not tidy.entry(unit).has_passed()]
         results = list(pool.map(tidy.passes, units.batches(pending)))
-    return Outcome(all(results), len({path for unit in pending for path in unit.sources + unit.inputs}.intersection(paths)))
+    return Outcome(
+        all(results), len({path for unit in pending for path in unit.sources + unit.inputs}.intersection(paths))
+    )

@@ -1,4 +1,5 @@
 """Finds, installs and runs the linters."""
+
 import os
 import shutil
 import subprocess
@@ -28,7 +29,11 @@ def version(program: str, package: str = "", flag: str = "--version") -> str:
 
 def installed(files: list[str], *command: str) -> Path:
     """A folder of the cache in which `command` has run once, on copies of `files`."""
-    folder = cache.FOLDER / "tools" / cache.digest([sys.implementation.cache_tag, [Path(file).read_bytes() for file in files]])[:16]
+    folder = (
+        cache.FOLDER
+        / "tools"
+        / cache.digest([sys.implementation.cache_tag, [Path(file).read_bytes() for file in files]])[:16]
+    )
 
     def make() -> None:
         print(f"lint: installing {files[0]} in {folder}", flush=True)
@@ -42,8 +47,19 @@ def installed(files: list[str], *command: str) -> Path:
 
 
 def python_tools() -> Path:
-    return installed(PIP_FILES, sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile",
-                     "--upgrade", "--target=.", "--requirement=requirements.txt")
+    return installed(
+        PIP_FILES,
+        sys.executable,
+        "-m",
+        "pip",
+        "install",
+        "--quiet",
+        "--disable-pip-version-check",
+        "--no-compile",
+        "--upgrade",
+        "--target=.",
+        "--requirement=requirements.txt",
+    )
 
 
 def node_tools() -> Path:
@@ -53,8 +69,16 @@ def node_tools() -> Path:
 
 def findings(*command: str | Path, cwd: str = ".", **environment: str) -> str:
     """The output of a failure. It is empty only after a success."""
-    done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace",
-                          cwd=cwd, env=os.environ | environment, check=False)
+    done = subprocess.run(
+        command,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        errors="replace",
+        cwd=cwd,
+        env=os.environ | environment,
+        check=False,
+    )
     return f"{done.stdout}lint: the tool exited with {done.returncode}" if done.returncode else ""
 
 

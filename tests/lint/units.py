@@ -1,4 +1,5 @@
 """Chooses the sources that clang-tidy reads together. Headers take most of its time, so larger units are faster."""
+
 import dataclasses
 import functools
 import json
@@ -16,7 +17,11 @@ IGNORED_FLAGS = r" -([WOg]\S*|w\b|fpch-preprocess|munroll-only-small-loops|mvzer
 def namespaces_of(path: str) -> tuple[set[str], set[str]]:
     """The namespaces that a file of ours declares, and all those that its qualifiers could mean."""
     text = Path(path).read_text(errors="replace") if path.startswith(os.getcwd()) else ""
-    declared = {name[:part.end()] for name in re.findall(r"(?m)^namespace ([\w:]+) \{", text) for part in re.finditer(r"\w+", name)}
+    declared = {
+        name[: part.end()]
+        for name in re.findall(r"(?m)^namespace ([\w:]+) \{", text)
+        for part in re.finditer(r"\w+", name)
+    }
     qualifiers = set(re.findall(r"[^\w:](\w++)::", text))
     return declared, {f"{outer}::{qualifier}" for outer in declared for qualifier in qualifiers}
 
@@ -24,6 +29,7 @@ def namespaces_of(path: str) -> tuple[set[str], set[str]]:
 @dataclasses.dataclass(eq=False)
 class Unit:
     """Its paths are absolute."""
+
     sources: list[str]
     flags: list[str]
     single: bool = False  # its one source is the main file of a run
@@ -50,10 +56,16 @@ class Unit:
 
     def can_join(self, other: "Unit") -> bool:
         """Local names could collide in a common namespace. The flags may differ in macros and include paths."""
-        return (not self.single and not other.single
-                and all(flag.startswith(("-D", "-I", "-isystem")) for flag in set(self.flags) ^ set(other.flags))
-                and not self.namespaces & other.harmful_namespaces and not other.namespaces & self.harmful_namespaces
-                and not any(ours.startswith(theirs) or theirs.startswith(ours) for ours in self.scopes for theirs in other.scopes))
+        return (
+            not self.single
+            and not other.single
+            and all(flag.startswith(("-D", "-I", "-isystem")) for flag in set(self.flags) ^ set(other.flags))
+            and not self.namespaces & other.harmful_namespaces
+            and not other.namespaces & self.harmful_namespaces
+            and not any(
+                ours.startswith(theirs) or theirs.startswith(ours) for ours in self.scopes for theirs in other.scopes
+            )
+        )
 
 
 def of_build(build: Path) -> list[Unit]:
@@ -62,8 +74,12 @@ def of_build(build: Path) -> list[Unit]:
         file = Path(entry["file"])
         flags = shlex.split(re.sub(IGNORED_FLAGS, "", entry["command"]).replace(" -isystem ", " -isystem"))[1:]
         # clang-tidy reports nothing in system headers.
-        flags = [f"-I{Path.cwd()}" if flag.startswith("-isystem") and Path(flag.removeprefix("-isystem")).resolve() == Path.cwd()
-                 else flag for flag in flags]
+        flags = [
+            f"-I{Path.cwd()}"
+            if flag.startswith("-isystem") and Path(flag.removeprefix("-isystem")).resolve() == Path.cwd()
+            else flag
+            for flag in flags
+        ]
         sources = re.findall(r'#include "(.*)"', file.read_text()) if file.parent.name == "Unity" else [str(file)]
         units.append(Unit([os.path.realpath(source) for source in sources], flags))
     return units
@@ -78,13 +94,17 @@ def single(file: str, units: list[Unit]) -> Unit:
 
 def batches(units: list[Unit]) -> list[list[Unit]]:
     """Puts each unit into the batch that has most of its headers. The largest batch comes first."""
+
     def size(batch: list[Unit]) -> int:
         return sum(len(unit.text) for unit in batch)
 
     made: list[list[Unit]] = []
     for unit in sorted(units, key=lambda unit: -len(unit.inputs)):
-        lacking = {number: len(set(unit.inputs).difference(*(each.inputs for each in batch))) for number, batch in enumerate(made)
-                   if size([unit, *batch]) <= BATCH_BYTES_MAX and all(map(unit.can_join, batch))}
+        lacking = {
+            number: len(set(unit.inputs).difference(*(each.inputs for each in batch)))
+            for number, batch in enumerate(made)
+            if size([unit, *batch]) <= BATCH_BYTES_MAX and all(map(unit.can_join, batch))
+        }
         if lacking:
             made[min(lacking, key=lacking.__getitem__)].append(unit)
         else:

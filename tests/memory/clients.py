@@ -1,4 +1,5 @@
 """One node with all its ports, and raw clients that can misbehave in each of its protocols."""
+
 import base64
 import http.client
 import json
@@ -22,8 +23,13 @@ class SingleNode(Cluster):
     """With `has_users`, `token` is that of a user who may write everything."""
 
     def __init__(self, program: str, *flags: str, has_users: bool = False) -> None:
-        super().__init__(program, 1, protocols=["http", "redis", "etcd"], client_flags=["--timeout", 60],
-                         flags=["--partitions", 2, "--audit-log", "/dev/null", *flags])
+        super().__init__(
+            program,
+            1,
+            protocols=["http", "redis", "etcd"],
+            client_flags=["--timeout", 60],
+            flags=["--partitions", 2, "--audit-log", "/dev/null", *flags],
+        )
         self.native, self.http, self.redis, self.etcd = self.nodes[0].ports.values()
         self.has_users, self.token = has_users, ""
         if has_users:
@@ -49,9 +55,13 @@ class SingleNode(Cluster):
     def ask(self, method: str, path: str, body: object = None, port: int = 0) -> tuple[int, bytes]:
         connection = http.client.HTTPConnection("127.0.0.1", port or self.http, timeout=120)
         try:
-            connection.request(method, path, body if body is None or isinstance(body, bytes) else json.dumps(body),
-                               ({"authorization": f"Bearer {self.token}"} if self.token else {}) |
-                               ({"content-type": "application/json"} if path.startswith("/kahuna.v1.") else {}))
+            connection.request(
+                method,
+                path,
+                body if body is None or isinstance(body, bytes) else json.dumps(body),
+                ({"authorization": f"Bearer {self.token}"} if self.token else {})
+                | ({"content-type": "application/json"} if path.startswith("/kahuna.v1.") else {}),
+            )
             response = connection.getresponse()
             return response.status, response.read()
         finally:
@@ -161,7 +171,7 @@ class Http2:
             if size == 0:
                 self.read()
                 continue
-            self.send_frame(DATA, 0, stream, data[at:at + size])
+            self.send_frame(DATA, 0, stream, data[at : at + size])
             self.credit[0] -= size
             self.credit[stream] -= size
             at += size

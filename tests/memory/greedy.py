@@ -6,6 +6,7 @@
 The node's memory stays within the budget and the overhead that docs/reference/limits.md states, a client with small requests is
 served meanwhile, and the count returns to zero. The seed draws the behaviours and their sizes.
 """
+
 import contextlib
 import http.client
 import json
@@ -59,7 +60,9 @@ class Client:
 
     def head(self, method: str, path: str, length: int = 0) -> bytes:
         authorization = f"authorization: Bearer {self.token}\r\n" if self.token else ""
-        return f"{method} {path} HTTP/1.1\r\nhost: 127.0.0.1\r\n{authorization}content-length: {length}\r\n\r\n".encode()
+        return (
+            f"{method} {path} HTTP/1.1\r\nhost: 127.0.0.1\r\n{authorization}content-length: {length}\r\n\r\n".encode()
+        )
 
     def size(self, most: int) -> int:
         return most >> self.random.randrange(4)
@@ -134,8 +137,10 @@ def grpc_many_short_items(client: Client) -> None:
 def grpc_unread_echoes(client: Client) -> None:
     http2 = client.http2(client.node.http)
     for _ in range(16):
-        http2.send(http2.open("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"),
-                   message(field(1, bytes(client.size(MIB))) + field(7, b"*")))
+        http2.send(
+            http2.open("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"),
+            message(field(1, bytes(client.size(MIB))) + field(7, b"*")),
+        )
 
 
 def etcd_large_ranges(client: Client) -> None:
@@ -177,19 +182,29 @@ def redis_many_keys(client: Client) -> None:
 
 
 def redis_small_commands_with_large_results(client: Client) -> None:
-    commands = client.random.choice([
-        [encode(b"HMGET", b"hash", *[b"field"] * 1000)],
-        [encode(b"MULTI"), encode(b"GET", b"big/0") * 1000, encode(b"EXEC")],
-        [encode(b"MULTI"), *(encode(b"APPEND", b"big/%d" % (i % KEYS), b"x") for i in range(100)), encode(b"EXEC")]])
+    commands = client.random.choice(
+        [
+            [encode(b"HMGET", b"hash", *[b"field"] * 1000)],
+            [encode(b"MULTI"), encode(b"GET", b"big/0") * 1000, encode(b"EXEC")],
+            [encode(b"MULTI"), *(encode(b"APPEND", b"big/%d" % (i % KEYS), b"x") for i in range(100)), encode(b"EXEC")],
+        ]
+    )
     client.redis().sendall(b"".join(commands))
 
 
 def api_large_reads(client: Client) -> None:
-    method, request = client.random.choice([("Keys/List", {"prefix": "big/"}), ("Keys/Get", {"key": "big/0"}),
-                                            ("Transactions/Read", {"keys": ["big/0"] * 1000}),
-                                            ("Transactions/Run", {"then": [{"get": "none"}] * client.size(100_000)})])
+    method, request = client.random.choice(
+        [
+            ("Keys/List", {"prefix": "big/"}),
+            ("Keys/Get", {"key": "big/0"}),
+            ("Transactions/Read", {"keys": ["big/0"] * 1000}),
+            ("Transactions/Run", {"then": [{"get": "none"}] * client.size(100_000)}),
+        ]
+    )
     body = json.dumps(request).encode()
-    head = client.head("POST", f"/kahuna.v1.{method}", len(body)).replace(b"host:", b"content-type: application/json\r\nhost:")
+    head = client.head("POST", f"/kahuna.v1.{method}", len(body)).replace(
+        b"host:", b"content-type: application/json\r\nhost:"
+    )
     client.connect(client.node.http).sendall((head + body) * (20 if len(body) < 100 else 1))
 
 
@@ -200,8 +215,10 @@ def script_with_large_values(client: Client) -> None:
 
 def script_with_many_keys(client: Client) -> None:
     for _ in range(4):
-        client.post("/v1/kv/try-execute-tx-script",
-                    json.dumps({"script": b64(b"LET all = GET BY BUCKET 'many' RETURN count(all)")}).encode())
+        client.post(
+            "/v1/kv/try-execute-tx-script",
+            json.dumps({"script": b64(b"LET all = GET BY BUCKET 'many' RETURN count(all)")}).encode(),
+        )
 
 
 def redis_open_transaction(client: Client) -> None:
@@ -221,12 +238,34 @@ def native_unread_values(client: Client) -> None:
 
 
 BEHAVIOURS: list[Callable[[Client], None]] = [
-    http1_half_body, http1_unread_values, http1_unread_listing, rest_one_value_many_times, rest_bucket,
-    rest_many_short_values, rest_open_session, http2_uploads_filled_later, http2_many_streams, grpc_frame_of_many,
-    grpc_batch_of_large_reads, grpc_many_short_items, grpc_unread_echoes, etcd_large_ranges, etcd_half_messages,
-    etcd_unread_history, etcd_json_range, redis_half_command, redis_unread_values, redis_many_keys,
-    redis_small_commands_with_large_results, redis_open_transaction, script_with_large_values,
-    script_with_many_keys, native_half_frame, native_unread_values, api_large_reads]
+    http1_half_body,
+    http1_unread_values,
+    http1_unread_listing,
+    rest_one_value_many_times,
+    rest_bucket,
+    rest_many_short_values,
+    rest_open_session,
+    http2_uploads_filled_later,
+    http2_many_streams,
+    grpc_frame_of_many,
+    grpc_batch_of_large_reads,
+    grpc_many_short_items,
+    grpc_unread_echoes,
+    etcd_large_ranges,
+    etcd_half_messages,
+    etcd_unread_history,
+    etcd_json_range,
+    redis_half_command,
+    redis_unread_values,
+    redis_many_keys,
+    redis_small_commands_with_large_results,
+    redis_open_transaction,
+    script_with_large_values,
+    script_with_many_keys,
+    native_half_frame,
+    native_unread_values,
+    api_large_reads,
+]
 
 
 def misbehave(client: Client, behaviours: list[Callable[[Client], None]]) -> None:
@@ -251,7 +290,9 @@ def behave(node: SingleNode, small_get: list[bytes], number: int) -> None:
         http2.read_all()
         assert http2.received == {1: len(message(field(1, 1)))}
     with connect(node.redis) as connection, connection.makefile("rb") as replies:
-        connection.sendall((encode(b"AUTH", node.token.encode()) if node.token else encode(b"PING")) + encode(b"INCR", b"n"))
+        connection.sendall(
+            (encode(b"AUTH", node.token.encode()) if node.token else encode(b"PING")) + encode(b"INCR", b"n")
+        )
         assert replies.readline().startswith(b"+") and replies.readline() == b":%d\r\n" % number
     with connect(node.native) as connection:
         connection.sendall(b"".join(small_get))
@@ -269,7 +310,9 @@ def run(program: str, seed: str, behaviours: list[Callable[[Client], None]], has
             items = [{"key": f"many/{i}", "value": ""} for i in range(first, first + 1000)]
             assert node.ask("POST", "/v1/kv/try-set-many", {"items": items})[0] == 200
         with connect(node.redis) as connection:
-            connection.sendall(encode(b"AUTH", node.token.encode()) + encode(b"HSET", b"hash", b"field", bytes(1_000_000)))
+            connection.sendall(
+                encode(b"AUTH", node.token.encode()) + encode(b"HSET", b"hash", b"field", bytes(1_000_000))
+            )
             while not connection.recv(1000).endswith(b":1\r\n"):
                 pass
         recorded = {token: node.record_native(token, "get", "big/0") for token in ("", node.token)}
@@ -277,11 +320,13 @@ def run(program: str, seed: str, behaviours: list[Callable[[Client], None]], has
         behave(node, small_get, 1)
         count_when_idle, memory_when_idle = node.metric("kahuna_request_memory_bytes"), node.reset_peak()
 
-        turns = (behaviours * THREADS * ROUNDS)[:THREADS * ROUNDS]
+        turns = (behaviours * THREADS * ROUNDS)[: THREADS * ROUNDS]
         random.Random(seed).shuffle(turns)
         clients = [Client(node, f"{seed}/{i}", recorded) for i in range(THREADS)]
-        threads = [threading.Thread(target=misbehave, args=(client, turns[i::THREADS]), daemon=True)
-                   for i, client in enumerate(clients)]
+        threads = [
+            threading.Thread(target=misbehave, args=(client, turns[i::THREADS]), daemon=True)
+            for i, client in enumerate(clients)
+        ]
         for thread in threads:
             thread.start()
         served = 1
@@ -294,11 +339,18 @@ def run(program: str, seed: str, behaviours: list[Callable[[Client], None]], has
             for connection in client.connections:
                 connection.close()
 
-        until("no bytes stay charged", lambda: node.metric("kahuna_request_memory_bytes") <= count_when_idle,
-              timeout_s=200, interval_s_max=1)  # sessions end 20 s after their timeout
+        until(
+            "no bytes stay charged",
+            lambda: node.metric("kahuna_request_memory_bytes") <= count_when_idle,
+            timeout_s=200,
+            interval_s_max=1,
+        )  # sessions end 20 s after their timeout
         grown = node.memory("VmHWM") - memory_when_idle
-        print(f"seed {seed}, {'with' if has_users else 'without'} users: memory grew by {grown // MIB} MiB under a "
-              f"budget of {BUDGET // MIB}; {refusals} refusals; {served} rounds of small requests", flush=True)
+        print(
+            f"seed {seed}, {'with' if has_users else 'without'} users: memory grew by {grown // MIB} MiB under a "
+            f"budget of {BUDGET // MIB}; {refusals} refusals; {served} rounds of small requests",
+            flush=True,
+        )
         assert refusals > 0, "the clients did not reach the budget"
         assert grown <= BUDGET + OVERHEAD
 

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Large but ordinary requests under a small memory budget: they are slowed, paged, or refused with the cause.
 
-  large.py KAHUNA
+large.py KAHUNA
 """
+
 import base64
 import contextlib
 import json
@@ -71,19 +72,33 @@ class Large(unittest.TestCase):
         http2.read_all()
         self.assertEqual([size // len(VALUE) for size in http2.received.values()], [60, 60])
         cases: list[tuple[dict[str, Any], list[str]]] = [
-            ({"limit": 12, "serializable": True}, names[:12]), ({"limit": 12, "sort_order": "DESCEND"}, names[:-13:-1]),
-            ({"limit": 3, "sort_target": "VALUE", "keys_only": True}, names[:3])]
+            ({"limit": 12, "serializable": True}, names[:12]),
+            ({"limit": 12, "sort_order": "DESCEND"}, names[:-13:-1]),
+            ({"limit": 3, "sort_target": "VALUE", "keys_only": True}, names[:3]),
+        ]
         for options, expected in cases:
             found = self.post("/v3/kv/range", keys | options, self.node.etcd)
-            self.assertEqual(([each["key"] for each in found["kvs"]], found["count"], found["more"]), (expected, "60", True))
+            self.assertEqual(
+                ([each["key"] for each in found["kvs"]], found["count"], found["more"]), (expected, "60", True)
+            )
         deleted = self.post("/v3/kv/deleterange", keys | {"prev_kv": True}, self.node.etcd)
         self.assertEqual(([each["key"] for each in deleted["prev_kvs"]], deleted["deleted"]), (names, "60"))
         self.assertTrue({each["value"] for each in deleted["prev_kvs"]} == {b64(VALUE)})
 
     def test_a_large_session_reads_its_pages_and_commits(self) -> None:
-        self.post("/v1/kv/try-execute-tx-script", {"script": b64(b"for i in 1000..5999 do set ('page/' + to_string(i)) 1 end")})
-        within = {"transactionId": self.post("/v1/kv/start-tx-session", {"coordinatorKey": "c", "timeout": 60_000})["transactionId"]}
-        self.post("/v1/kv/try-delete-many", {"items": [{"key": f"page/{i}", "durability": 1} | within for i in range(1001, 5990)]})
+        self.post(
+            "/v1/kv/try-execute-tx-script",
+            {"script": b64(b"for i in 1000..5999 do set ('page/' + to_string(i)) 1 end")},
+        )
+        within = {
+            "transactionId": self.post("/v1/kv/start-tx-session", {"coordinatorKey": "c", "timeout": 60_000})[
+                "transactionId"
+            ]
+        }
+        self.post(
+            "/v1/kv/try-delete-many",
+            {"items": [{"key": f"page/{i}", "durability": 1} | within for i in range(1001, 5990)]},
+        )
         for i in range(3):
             self.post("/v1/kv/try-set", {"key": f"page/7{i}", "value": b64(VALUE)} | within)
         page = self.post("/v1/kv/get-by-range", {"prefix": "page", "limit": 3} | within)
@@ -143,8 +158,12 @@ class Large(unittest.TestCase):
             self.assertTrue(all(base64.b64decode(each["value"]) == VALUE for each in keys))
 
     def test_too_much_for_one_answer_is_refused_with_advice(self) -> None:
-        for path, body in (("try-get-many", {"items": [{"key": "big/000"}] * 1500}), ("get-by-bucket", {"prefixKey": "big"}),
-                           ("scan-all-by-prefix", {"prefixKey": "big"}), ("get-by-range", {"prefix": "big"})):
+        for path, body in (
+            ("try-get-many", {"items": [{"key": "big/000"}] * 1500}),
+            ("get-by-bucket", {"prefixKey": "big"}),
+            ("scan-all-by-prefix", {"prefixKey": "big"}),
+            ("get-by-range", {"prefix": "big"}),
+        ):
             status, answer = self.node.ask("POST", "/v1/kv/" + path, body)
             self.assertEqual(status, 413, path)
             self.assertIn(b"read fewer at a time", answer)
@@ -169,8 +188,12 @@ class Large(unittest.TestCase):
         for sizes in ([2 * MIB], [MIB - 100, 2 * MIB]):
             begun = self.node.ask("POST", "/v1/kv/start-tx-session", {"coordinatorKey": "c", "timeout": 60_000})[1]
             within = {"transactionId": json.loads(begun)["transactionId"]}
-            types = [json.loads(self.node.ask("POST", "/v1/kv/try-set", {"key": f"s/{i}", "value": b64(bytes(size))} |
-                                              within)[1])["type"] for i, size in enumerate(sizes)]
+            types = [
+                json.loads(
+                    self.node.ask("POST", "/v1/kv/try-set", {"key": f"s/{i}", "value": b64(bytes(size))} | within)[1]
+                )["type"]
+                for i, size in enumerate(sizes)
+            ]
             self.assertEqual(types, [SET] * (len(sizes) - 1) + [INVALID_INPUT])
             ended = self.node.ask("POST", "/v1/kv/commit-tx-session", within | {"coordinatorKey": "c"})[1]
             self.assertEqual(json.loads(ended)["type"], ABORTED)
@@ -180,8 +203,10 @@ class Large(unittest.TestCase):
         self.node.run("put", "first", "x" * 100_000)
         for password, status in ((b"root-password", b"200"), (b"wrong", b"401")):
             connection = self.enterContext(connect(self.node.http))
-            connection.sendall(b"PUT /v1/keys/first HTTP/1.1\r\nhost: 127.0.0.1\r\ncontent-length: 1000000\r\n"
-                               b"authorization: Basic " + base64.b64encode(b"root:" + password) + b"\r\n\r\n" + VALUE)
+            connection.sendall(
+                b"PUT /v1/keys/first HTTP/1.1\r\nhost: 127.0.0.1\r\ncontent-length: 1000000\r\n"
+                b"authorization: Basic " + base64.b64encode(b"root:" + password) + b"\r\n\r\n" + VALUE
+            )
             self.assertEqual(read_exactly(connection, 12)[9:], status)
 
 

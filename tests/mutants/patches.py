@@ -51,7 +51,9 @@ def patched_files() -> dict[str, bytes]:
 def update_copy(copy: Path) -> None:
     """Writes only the files that differ, so that the copy's build stays incremental."""
     listing = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
-    names = [name for name in subprocess.check_output(listing, cwd=ROOT, text=True).split("\0") if (ROOT / name).is_file()]
+    names = [
+        name for name in subprocess.check_output(listing, cwd=ROOT, text=True).split("\0") if (ROOT / name).is_file()
+    ]
     patched = patched_files()
     for name in names:
         content, target = patched.get(name) or (ROOT / name).read_bytes(), copy / name

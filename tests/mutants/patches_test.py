@@ -24,7 +24,12 @@ class Patches(unittest.TestCase):
         self.assertEqual(set(last_cells), {bug.name for bug in all_bugs()})
 
     def test_the_product_has_no_switch(self):
-        sources = [path for top in ("kahuna", "net", "runtime", "sim") for path in (ROOT / top).rglob("*") if path.suffix in (".cc", ".h")]
+        sources = [
+            path
+            for top in ("kahuna", "net", "runtime", "sim")
+            for path in (ROOT / top).rglob("*")
+            if path.suffix in (".cc", ".h")
+        ]
         self.assertGreater(len(sources), 1000)
         self.assertEqual([path for path in sources if "MUTANT" in path.read_text()], [])
 

@@ -15,7 +15,9 @@ from operations.servers import PROGRAM
 
 class OneNode(unittest.TestCase):
     def setUp(self) -> None:
-        self.cluster = self.enterContext(Cluster(PROGRAM, 1, protocols=["redis", "etcd"], flags=["--partitions", 2], client_flags=["--timeout=60"]))
+        self.cluster = self.enterContext(
+            Cluster(PROGRAM, 1, protocols=["redis", "etcd"], flags=["--partitions", 2], client_flags=["--timeout=60"])
+        )
         self.redis = self.connect()
 
     def connect(self) -> Client:
@@ -56,7 +58,9 @@ class OneNode(unittest.TestCase):
         before = self.moment()
         self.cluster.run("import", "-", "--keyspace=app", input="key,value\na/1,new\n")
         for equal in 0, 1:
-            self.assertEqual(self.cluster.json("undo", "a/", "--keyspace=app", "--as-of", before, "--into=b/")["equal"], equal)
+            self.assertEqual(
+                self.cluster.json("undo", "a/", "--keyspace=app", "--as-of", before, "--into=b/")["equal"], equal
+            )
         self.assertRegex(self.cluster.run("export", "--keyspace=app", "--format=csv").stdout, "a/1,new,.*\nb/1,old,")
 
     def test_each_written_key_sends_one_event(self) -> None:
@@ -69,14 +73,24 @@ class OneNode(unittest.TestCase):
         listener("PSUBSCRIBE", "__keyspace@*")
         self.cluster.run("undo", "--db=1", "--as-of", before)
         self.cluster.run("import", "-", input='{"key":"one","value":"v","redis_db":1}\n{"key":"zero","value":"v"}\n')
-        self.assertCountEqual([b" ".join(listener.reply()[2:]).decode() for _ in range(4)],
-                              ["__keyspace@1__:text set", "__keyspace@1__:hash restore", "__keyspace@1__:one set", "__keyspace@0__:zero set"])
+        self.assertCountEqual(
+            [b" ".join(listener.reply()[2:]).decode() for _ in range(4)],
+            [
+                "__keyspace@1__:text set",
+                "__keyspace@1__:hash restore",
+                "__keyspace@1__:one set",
+                "__keyspace@0__:zero set",
+            ],
+        )
 
     def test_a_long_text_is_checked_whole_and_read_in_pieces(self) -> None:
         # Each row has a line end inside its quotes, so some pieces end there.
         rows = "key,value\n" + "".join(f'k/{number},"{"é" * 300}\n{number}"\n' for number in range(20_000))
         path = self.cluster.directory / "long.csv"
-        for ending, reason in ("k/7,again\n", "line 40002: its key is on line 16 too"), ('k/x,"open\n', "line 40002: a quote is never closed"):
+        for ending, reason in (
+            ("k/7,again\n", "line 40002: its key is on line 16 too"),
+            ('k/x,"open\n', "line 40002: a quote is never closed"),
+        ):
             path.write_text(rows + ending)
             refused = self.cluster.run("import", path, check=False)
             self.assertEqual(refused.returncode, 2)
@@ -84,7 +98,10 @@ class OneNode(unittest.TestCase):
         self.assertEqual(self.cluster.run("export").stdout, "")
         path.write_text(rows.replace("\n", "\r\n"), encoding="utf-16")
         self.assertEqual(self.cluster.json("import", path), {"written": 20_000, "skipped": 0})
-        self.assertEqual(self.cluster.json("import", "-", "--nx", input=rows + "z," + "x" * 5_000_000), {"written": 1, "skipped": 20_000})
+        self.assertEqual(
+            self.cluster.json("import", "-", "--nx", input=rows + "z," + "x" * 5_000_000),
+            {"written": 1, "skipped": 20_000},
+        )
         self.assertEqual(self.cluster.run("get", "k/19999").stdout, "é" * 300 + "\n19999\n")
 
     def test_a_duplicate_is_found_among_more_keys_than_memory_holds(self) -> None:

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """An operator finds a client, closes its connection, and limits its user.
 
-    clients.py KAHUNA
+clients.py KAHUNA
 """
 
 import base64
@@ -44,15 +44,31 @@ class Connections(WithRedis):
         self.start_cluster()
         idle, other = self.redis(1), self.redis(2)
         idle("CLIENT", "SETNAME", "billing")
-        with Process(PROGRAM, "bench", "--workload=put", "--rate=200", "--duration=5m", "--connections=1", "--keys=100",
-                     "--timeout=60", "--endpoints", self.founders[0].address()) as load:
-            first: Any = load.until("the load is first", lambda: next(
-                (each for each in self.json("clients")["clients"][:1] if each["requests_per_second"] > 0), None))
+        with Process(
+            PROGRAM,
+            "bench",
+            "--workload=put",
+            "--rate=200",
+            "--duration=5m",
+            "--connections=1",
+            "--keys=100",
+            "--timeout=60",
+            "--endpoints",
+            self.founders[0].address(),
+        ) as load:
+            first: Any = load.until(
+                "the load is first",
+                lambda: next(
+                    (each for each in self.json("clients")["clients"][:1] if each["requests_per_second"] > 0), None
+                ),
+            )
         self.assertEqual(first["protocol"], "native")
         self.assertGreater(first["work_ms_per_second"], 0)
 
         listed = {each["address"]: each for each in self.json("clients", "--limit=1000")["clients"]}
-        self.assertEqual([listed[address_of(idle)][field] for field in ("name", "protocol", "node")], ["billing", "redis", "n2"])
+        self.assertEqual(
+            [listed[address_of(idle)][field] for field in ("name", "protocol", "node")], ["billing", "redis", "n2"]
+        )
         self.assertRegex(self.done("clients", "--limit=1"), r"and \d+ more")
         self.assertIn("billing", fetch(self.founders[0].ports["http"], "/dashboard/clients")[1])
 
@@ -74,7 +90,11 @@ class Connections(WithRedis):
         self.assertEqual(admin("CLIENT", "KILL", "TYPE", "pubsub"), 1)
         until("they are closed", lambda: all(map(is_closed, (by_address, by_id, subscriber))))
         self.assertEqual(admin("CLIENT", "KILL", "ADDR", address_of(admin)), 0)
-        for words, error in (("192.0.2.1:1",), "No such client"), (("TYPE", "odd"), "Unknown client type"), (("ID", "0"), "client-id"):
+        for words, error in (
+            (("192.0.2.1:1",), "No such client"),
+            (("TYPE", "odd"), "Unknown client type"),
+            (("ID", "0"), "client-id"),
+        ):
             with self.assertRaisesRegex(ErrorReply, error):
                 admin("CLIENT", "KILL", *words)
         self.assertFalse(is_closed(spared))
@@ -86,12 +106,23 @@ class Transactions(WithNodes):
         self.start_cluster()
 
         def post(route: str, **body: object) -> Any:
-            return json.loads(fetch(self.founders[1].ports["http"], f"/v1/kv/{route}", body | {"coordinatorKey": "c", "durability": 1})[1])
+            return json.loads(
+                fetch(
+                    self.founders[1].ports["http"], f"/v1/kv/{route}", body | {"coordinatorKey": "c", "durability": 1}
+                )[1]
+            )
 
         self.assertIn("no session", self.done("clients", "transactions"))
         session = post("start-tx-session", timeout=200_000)["transactionId"]
         post("try-set", key="stock/1", value="MQ==", transactionId=session, operationIdHigh=1, operationIdLow=1)
-        post("try-acquire-exclusive-lock", key="stock/1", expiresMs=200_000, transactionId=session, operationIdHigh=1, operationIdLow=2)
+        post(
+            "try-acquire-exclusive-lock",
+            key="stock/1",
+            expiresMs=200_000,
+            transactionId=session,
+            operationIdHigh=1,
+            operationIdLow=2,
+        )
         rows = {each["kind"]: each for each in self.json("clients", "transactions")["transactions"]}
         self.assertEqual((rows["session"]["node"], rows["session-locks"]["name"]), ("n2", "stock/1"))
         self.assertEqual(rows["session"]["id"], rows["session-locks"]["id"])
@@ -108,7 +139,7 @@ class Holds(WithNodes):
     def test_a_hold_is_listed_until_its_release(self) -> None:
         self.start_cluster()
         version = self.done("hold", "migration", "--ttl=7d").strip()
-        hold, = self.json("holds")["holds"]
+        (hold,) = self.json("holds")["holds"]
         self.assertEqual((hold["name"], hold["version"]), ("migration", version))
         self.assertGreater(hold["left_ms"], 6 * 86_400_000)
         self.assertRegex(self.done("holds"), r"Z +\d+ ?d.* migration\n")
@@ -148,7 +179,10 @@ class Users(WithRedis):
         throttled = [each for each in slow if each["waited_for"] == "user-limit"]
         self.assertTrue(throttled, slow)
         for each in throttled:
-            self.assertEqual([each[field] for field in ("user", "name", "address", "operation")], ["ada", "importer", address_of(ada), "set"])
+            self.assertEqual(
+                [each[field] for field in ("user", "name", "address", "operation")],
+                ["ada", "importer", address_of(ada), "set"],
+            )
             self.assertRegex(each["key"], r"^team/\d$")
         self.assertRegex(self.founders[0].log(), r"event=slow-request .* user=ada key=team/\d")
         self.assertNotIn("a secret value", self.founders[0].log() + str(root("SLOWLOG", "GET", -1)))
@@ -191,12 +225,16 @@ class Users(WithRedis):
         self.assertTrue(is_slowed("--bytes=3300", ("PUBLISH", "news", "x" * 5000)))
 
     def test_a_refusal_before_the_check_of_a_password_keeps_the_connection(self) -> None:
-        connection = self.enterContext(contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.founders[0].ports["http"], timeout=60)))
+        connection = self.enterContext(
+            contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.founders[0].ports["http"], timeout=60))
+        )
         credentials = base64.b64encode(b"bob:a long secret").decode()
         for _ in range(3):
             # One write, so that the node has the whole request when it refuses it.
-            connection.send(b"POST /kahuna.v1.None/Put HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\n"
-                            b"Authorization: Basic %s\r\nContent-Length: 2\r\n\r\n{}" % credentials.encode())
+            connection.send(
+                b"POST /kahuna.v1.None/Put HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\n"
+                b"Authorization: Basic %s\r\nContent-Length: 2\r\n\r\n{}" % credentials.encode()
+            )
             response = http.client.HTTPResponse(connection.sock)
             response.begin()
             response.read()
@@ -205,7 +243,9 @@ class Users(WithRedis):
     def test_a_limit_of_connections_changes_at_run_time_and_outlasts_a_restart(self) -> None:
         self.done("limit", "set", "ada", "--connections=2", "--bytes=1MiB/s", *self.root)
         self.founders[0].restart(*self.flags)
-        until("the limit is stored", lambda: re.search(r"none +1.0 MiB +2 +ada", self.kahuna("limit", *self.root).stdout))
+        until(
+            "the limit is stored", lambda: re.search(r"none +1.0 MiB +2 +ada", self.kahuna("limit", *self.root).stdout)
+        )
         first, second = self.signed_in("ada"), self.signed_in("ada")
         with self.assertRaisesRegex(ErrorReply, "limit of 2 connections"):
             self.signed_in("ada")
@@ -215,8 +255,10 @@ class Users(WithRedis):
 
         self.done("limit", "set", "ada", "--connections=0", *self.root)
         self.done("put", "key", "value", *self.ada)
-        self.assertEqual(self.json("limit", *self.root)["limits"],
-                         [{"user": "ada", "requests_per_second": 0, "bytes_per_second": 1 << 20, "connections": 0}])
+        self.assertEqual(
+            self.json("limit", *self.root)["limits"],
+            [{"user": "ada", "requests_per_second": 0, "bytes_per_second": 1 << 20, "connections": 0}],
+        )
         self.done("clients", "close", "--of-user=ada", *self.root)
         until("its connections are closed", lambda: is_closed(first) and is_closed(second))
         self.done("limit", "remove", "ada", *self.root)
@@ -250,7 +292,9 @@ class Users(WithRedis):
         self.assertEqual(self.json("holds", *bob), {"holds": []})
 
     def test_an_etcd_write_does_not_run_after_its_deadline(self) -> None:
-        connection = self.enterContext(contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.founders[0].ports["etcd"], timeout=60)))
+        connection = self.enterContext(
+            contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.founders[0].ports["etcd"], timeout=60))
+        )
         headers = {"User-Agent": "importer/1.0"}
 
         def call(path: str, **body: str) -> Any:
@@ -271,7 +315,9 @@ class Users(WithRedis):
 
     def test_metrics_name_limited_users_only_to_an_admin(self) -> None:
         def connections_shown_to(user: str) -> list[str]:
-            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.founders[0].ports["http"], timeout=60)) as connection:
+            with contextlib.closing(
+                http.client.HTTPConnection("127.0.0.1", self.founders[0].ports["http"], timeout=60)
+            ) as connection:
                 credentials = base64.b64encode(f"{user}:a long secret".encode()).decode()
                 connection.request("GET", "/metrics", headers={"Authorization": f"Basic {credentials}"})
                 return re.findall(r"^kahuna_user_connections.*", connection.getresponse().read().decode(), re.MULTILINE)
@@ -282,7 +328,13 @@ class Users(WithRedis):
         self.assertEqual(connections_shown_to("bob"), ["kahuna_user_connections 1"])
 
     def test_only_an_admin_sees_clients_and_sets_limits(self) -> None:
-        for words in ("clients",), ("clients", "slow"), ("clients", "close", "127.0.0.1"), ("limit",), ("limit", "set", "ada", "--requests=0"):
+        for words in (
+            ("clients",),
+            ("clients", "slow"),
+            ("clients", "close", "127.0.0.1"),
+            ("limit",),
+            ("limit", "set", "ada", "--requests=0"),
+        ):
             self.assertEqual(self.kahuna(*words, *self.ada).returncode, 6, words)
         self.refused(1, "no user 'eve'", "limit", "set", "eve", "--requests=1", *self.root)
         self.refused(2, "root has no limits", "limit", "set", "root", "--requests=1", *self.root)

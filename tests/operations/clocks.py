@@ -28,8 +28,12 @@ class Clocks(WithNodes):
         shift.touch()
         with shift.open("r+b") as file:
             file.write(struct.pack("q", seconds))
-        node.wrapper = ["env", f"LD_PRELOAD={library}", f"CLOCK_SHIFT_FILE={shift}",
-                        f"ASAN_OPTIONS={os.environ.get('ASAN_OPTIONS', '')}:verify_asan_link_order=0"]
+        node.wrapper = [
+            "env",
+            f"LD_PRELOAD={library}",
+            f"CLOCK_SHIFT_FILE={shift}",
+            f"ASAN_OPTIONS={os.environ.get('ASAN_OPTIONS', '')}:verify_asan_link_order=0",
+        ]
 
     def assert_today(self, *words: str) -> None:
         self.assertAlmostEqual((int(self.json(*words)["version"]) >> 16) / 1000, time.time(), delta=DAY_S)
@@ -52,8 +56,12 @@ class Clocks(WithNodes):
         port = n1.ports["http"]
         version = run(PROGRAM, "--version").stdout.strip().removeprefix("kahuna ")
         until("the node is ready", lambda: fetch(port, "/readyz")[0] == 200)
-        for shown in (self.kahuna("status").stdout, self.kahuna("doctor", "cluster").stdout,
-                      fetch(port, "/readyz?verbose")[1], fetch(port, "/dashboard/summary")[1]):
+        for shown in (
+            self.kahuna("status").stdout,
+            self.kahuna("doctor", "cluster").stdout,
+            fetch(port, "/readyz?verbose")[1],
+            fetch(port, "/dashboard/summary")[1],
+        ):
             self.assertRegex(shown, "clock is 10 years ahead of the other members.*synchronize")
             self.assertIn(version, shown)
         metrics = fetch(port, "/metrics")[1]
@@ -64,6 +72,7 @@ class Clocks(WithNodes):
 
     def take_numbers(self, name: str) -> list[int]:
         """The tokens of two new locks, and a revision of etcd."""
+
         def put() -> str:
             status, text = fetch(self.founders[0].ports["etcd"], "/v3/kv/put", {"key": "YQ=="})
             return json.loads(text)["header"]["revision"] if status == 200 else ""
@@ -80,8 +89,17 @@ class Clocks(WithNodes):
             numbers[:] = self.take_numbers(f"before-{name}")
             n1.kill()
             shutil.rmtree(n1.data)
-            run(*n1.wrapper, PROGRAM, "restore", self.place / name, "--data", n1.data, "--partitions=2",
-                f"--founders=n1={n1.address()}", *flags)
+            run(
+                *n1.wrapper,
+                PROGRAM,
+                "restore",
+                self.place / name,
+                "--data",
+                n1.data,
+                "--partitions=2",
+                f"--founders=n1={n1.address()}",
+                *flags,
+            )
             n1.start()
             for before, after in zip(numbers, self.take_numbers(f"after-{name}"), strict=True):
                 self.assertTrue(before < after < 2**53, (name, before, after))
@@ -94,7 +112,9 @@ class Clocks(WithNodes):
         lease = str(self.json("lease", "grant", "48h")["lease"])
         self.done("put", "leased", "1", "--lease", lease)
         self.shift_clock(n1, 0)
-        self.assertRegex(self.kahuna("doctor", "cluster").stdout, "10 years ahead of its machines.*restore --reset-clock")
+        self.assertRegex(
+            self.kahuna("doctor", "cluster").stdout, "10 years ahead of its machines.*restore --reset-clock"
+        )
 
         restore("reset", "--reset-clock")
         self.assert_today("get", "expiring")

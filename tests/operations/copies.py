@@ -54,8 +54,18 @@ class Copies(unittest.TestCase):
 
     def test_a_reverted_directory_stays_refused_and_can_be_recovered(self) -> None:
         n2 = self.cluster.nodes[1]
-        until("n2 has applied the key", lambda: len({
-            tuple(each["applied"] for each in node["status"]["partitions"]) for node in self.cluster.json("status")}) == 1)
+        until(
+            "n2 has applied the key",
+            lambda: (
+                len(
+                    {
+                        tuple(each["applied"] for each in node["status"]["partitions"])
+                        for node in self.cluster.json("status")
+                    }
+                )
+                == 1
+            ),
+        )
         snapshot = self.cluster.directory / "snapshot"
         self.snapshot(n2, snapshot)
         records = set()
@@ -70,13 +80,24 @@ class Copies(unittest.TestCase):
         shutil.rmtree(n2.data)
         snapshot.rename(n2.data)
         self.assert_stops(n2.start(), "earlier copy.*kahuna members remove n2")
-        until("the doctor names the copy", lambda: "earlier copy of n2" in self.cluster.run("doctor", "cluster", check=False).stdout)
+        until(
+            "the doctor names the copy",
+            lambda: "earlier copy of n2" in self.cluster.run("doctor", "cluster", check=False).stdout,
+        )
         self.assert_value(self.cluster, "new")
 
         self.cluster.kill()
         self.assert_stops(n2.start(), "earlier copy")
-        run(PROGRAM, "recover", "--new-cluster", n2.data, "--data", self.others.directory, "--partitions=2",
-            *self.others.nodes[0].membership())
+        run(
+            PROGRAM,
+            "recover",
+            "--new-cluster",
+            n2.data,
+            "--data",
+            self.others.directory,
+            "--partitions=2",
+            *self.others.nodes[0].membership(),
+        )
         self.others.start()
         self.assert_value(self.others, "old")
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Another program fills one disk of three, and then all of them.
 
-    full_disks.py KAHUNA
+full_disks.py KAHUNA
 """
 
 import base64
@@ -68,7 +68,9 @@ class FullDisks(WithNodes):
         for node in self.founders[1:]:
             fill_disk(node)
         until("writes are refused", lambda: "no-space" in self.kahuna("put", "more", "1", "--timeout=300ms").stderr)
-        until("a balancer uses it again", lambda: fetch(first.ports["http"], "/readyz")[1].startswith("ok\n- disk full"))
+        until(
+            "a balancer uses it again", lambda: fetch(first.ports["http"], "/readyz")[1].startswith("ok\n- disk full")
+        )
         self.assertEqual(fetch(first.ports["http"], "/readyz/NOSPACE")[0], 503)
         self.assertEqual(len(self.done("list", "junk/").splitlines()), 40)
         self.assertIn("ready", self.done("export", "ready"))

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """An operator sees the history of each prefix, and bounds it. Tools inspect a cache and leave its order alone.
 
-    history.py KAHUNA
+history.py KAHUNA
 """
 
 import base64

@@ -68,7 +68,10 @@ class Members(WithNodes):
             node.start()
             self.assertEqual(node.wait(), 1)
             self.assertIn(f"run 'kahuna members remove {node.name}', then start this node again", node.log())
-            until("it is removed", lambda node=node: self.kahuna("members", "remove", node.name, "--timeout=60").returncode == 0)
+            until(
+                "it is removed",
+                lambda node=node: self.kahuna("members", "remove", node.name, "--timeout=60").returncode == 0,
+            )
             self.await_member(node.name, "removed")
             node.start()
             node.await_log("event=serving")

@@ -70,7 +70,9 @@ def under_requests(node: Node) -> Iterator[collections.Counter[str]]:
 
 def await_more(sent: collections.Counter[str], node: Node, count: int) -> None:
     before = sent.copy()
-    until("requests are sent", lambda: not node.runs() or all(sent[name] >= before[name] + count for name in VOCABULARY))
+    until(
+        "requests are sent", lambda: not node.runs() or all(sent[name] >= before[name] + count for name in VOCABULARY)
+    )
 
 
 class Phases(WithNodes):

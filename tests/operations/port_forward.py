@@ -38,7 +38,10 @@ class PortForward(unittest.TestCase):
         return str(self.cluster.run(name, *arguments, "--timeout=60", at=self.cluster.nodes[0], check=check).stdout)
 
     def await_output(self, text: str, count: int, *arguments: str) -> None:
-        until(f"{arguments} prints '{text}' {count} times", lambda: self.verb(*arguments, check=False).count(text) == count)
+        until(
+            f"{arguments} prints '{text}' {count} times",
+            lambda: self.verb(*arguments, check=False).count(text) == count,
+        )
 
     def test_verbs_see_and_change_the_whole_cluster(self) -> None:
         self.assertIn('"value"', self.verb("export"))

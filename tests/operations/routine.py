@@ -32,12 +32,22 @@ class Restarts(WithNodes):
         n1, n2, n3 = self.founders
         self.assertEqual(self.done("members", "can-stop", "n3", "--wait=60s"), "yes: n3 can be stopped now\n")
         n3.stop()
-        self.assertRegex(self.kahuna("members", "can-stop", "n2", "--timeout=1").stdout, "^no: .* without a majority: n3 is down")
+        self.assertRegex(
+            self.kahuna("members", "can-stop", "n2", "--timeout=1").stdout, "^no: .* without a majority: n3 is down"
+        )
         with kahuna.Client(n1.address(), timeout=60) as db:
             for number in range(256):
                 db.put(f"b{number % 64}/{number}", os.urandom(1 << 18))
-        until("the log is cut", lambda: all(each["base"] > 30 for node in json.loads(self.kahuna("status", "--json", "--timeout=1").stdout)
-                                            if "status" in node for each in node["status"]["partitions"] if each["id"] > 0))
+        until(
+            "the log is cut",
+            lambda: all(
+                each["base"] > 30
+                for node in json.loads(self.kahuna("status", "--json", "--timeout=1").stdout)
+                if "status" in node
+                for each in node["status"]["partitions"]
+                if each["id"] > 0
+            ),
+        )
         n3.start()
         until("n3 reports its lag", lambda: "not ready:\n- is catching up" in get(n3, "/readyz")[1])
         self.refused(1, "without a majority: n3 is catching up", "members", "can-stop", "n2")
@@ -47,8 +57,15 @@ class Restarts(WithNodes):
         until("n3 is ready", lambda: get(n3, "/readyz")[0] == 200)
         self.done("put", "b1/1", "x")
         n2.start()
-        self.assertEqual(json.loads(get(n1, "/maintenance/can-stop?wait=2m")[1]), {"safe": True, "reason": "n1 can be stopped now"})
-        for path, status in ("can-stop?node=n9", 404), ("can-stop?wait=soon", 400), ("can-stop?name=n1", 400), ("other", 404):
+        self.assertEqual(
+            json.loads(get(n1, "/maintenance/can-stop?wait=2m")[1]), {"safe": True, "reason": "n1 can be stopped now"}
+        )
+        for path, status in (
+            ("can-stop?node=n9", 404),
+            ("can-stop?wait=soon", 400),
+            ("can-stop?name=n1", 400),
+            ("other", 404),
+        ):
             self.assertEqual(get(n1, "/maintenance/" + path)[0], status, path)
         self.refused(2, "no member is named 'n9'", "members", "can-stop", "n9", "--wait=1h")
 
@@ -75,9 +92,14 @@ class Restarts(WithNodes):
 class Redundancy(WithNodes):
     def test_a_member_that_partitions_need_is_removed_only_by_force_and_stays_named(self) -> None:
         with Cluster(PROGRAM, 5, flags=["--partitions", 10]) as cluster:
+
             def settled() -> list[list[str]]:
                 partitions = [each for each in cluster.json("partitions")["partitions"] if each["id"] > 0]
-                return [each["voters"] for each in partitions] if all(len(each["voters"]) == 3 and not each["moving"] for each in partitions) else []
+                return (
+                    [each["voters"] for each in partitions]
+                    if all(len(each["voters"]) == 3 and not each["moving"] for each in partitions)
+                    else []
+                )
 
             voters = until("each partition has its three replicas", settled)[0]
             for node in cluster.nodes:
@@ -89,7 +111,13 @@ class Redundancy(WithNodes):
             self.assertEqual(refused.returncode, 2)
             self.assertIn("keep its directory", refused.stderr)
             self.assertIn("warning", cluster.run("members", "remove", voters[0], "--force", "--timeout=20").stderr)
-            until("status names it", lambda: f"{voters[0]} (removed, but still needed)" in cluster.run("status", "--timeout=1", check=False).stderr)
+            until(
+                "status names it",
+                lambda: (
+                    f"{voters[0]} (removed, but still needed)"
+                    in cluster.run("status", "--timeout=1", check=False).stderr
+                ),
+            )
 
     def test_two_zones_an_ignored_flag_and_a_removal_get_warnings(self) -> None:
         for node, zone in zip(self.founders, "aab"):
@@ -98,7 +126,10 @@ class Redundancy(WithNodes):
         self.assertIn("the loss of zone 'a' stops 3 of 3 partitions", self.done("doctor", "cluster"))
         self.assertIn("survives no failure", self.done("members", "can-remove", "n3", "--wait=60s"))
         self.nodes[3].start("--join", self.nodes[0].address(), "--replicas", 4)
-        until("doctor names the flag", lambda: "run 'kahuna partitions replicas 4'" in self.kahuna("doctor", "cluster").stdout)
+        until(
+            "doctor names the flag",
+            lambda: "run 'kahuna partitions replicas 4'" in self.kahuna("doctor", "cluster").stdout,
+        )
         self.done("partitions", "replicas", "4")
         until("the warning ends", lambda: "--replicas" not in self.done("status"))
 
@@ -131,7 +162,11 @@ class Scrubs(WithNodes):
         """The exit status, the findings, and the number of compared partitions."""
         ran = self.kahuna("scrub", "--json", "--timeout=60")
         nodes = json.loads(ran.stdout)
-        return ran.returncode, [text for node in nodes for text in node["damaged"]], sum(node["compared"] for node in nodes)
+        return (
+            ran.returncode,
+            [text for node in nodes for text in node["damaged"]],
+            sum(node["compared"] for node in nodes),
+        )
 
     def test_one_altered_row_is_reported_with_its_node(self) -> None:
         self.start_cluster()
@@ -140,8 +175,11 @@ class Scrubs(WithNodes):
         n2 = self.founders[1]
         n2.stop()
         ldb = ["ldb", f"--db={n2.data}/engine", "--hex", "--try_load_options=false"]
-        [row] = [line.split() for line in run(*ldb, "scan").stdout.splitlines()
-                 if line.startswith("0x10") and b"victim".hex().upper() in line]
+        [row] = [
+            line.split()
+            for line in run(*ldb, "scan").stdout.splitlines()
+            if line.startswith("0x10") and b"victim".hex().upper() in line
+        ]
         run(*ldb, "put", row[0], row[-1].replace(b"right".hex().upper(), b"wrong".hex().upper()))
         run(*ldb, "compact")
         n2.start()
@@ -149,7 +187,9 @@ class Scrubs(WithNodes):
         status, [finding], _ = until("all replicas are compared", lambda: (result := self.scrub())[2] == 3 and result)
         self.assertEqual(status, 1)
         self.assertRegex(finding, r"the replicas of partition \d differ at index \d+: n2 against n1, n3")
-        self.refused(1, "problem +damage +n.: the last scrub found different replicas in 1 partition", "doctor", "cluster")
+        self.refused(
+            1, "problem +damage +n.: the last scrub found different replicas in 1 partition", "doctor", "cluster"
+        )
         self.assertIn("event=replicas-differ", "".join(node.log() for node in self.founders))
 
 

@@ -91,11 +91,16 @@ class InDirectory(WithBackups):
         self.stop_schedule()
         kinds = [each["kind"] for each in self.json("backup", "check", str(target), f"--key-file={key}")["backups"]]
         self.assertRegex(" ".join(kinds), "^full incremental( full( incremental)?)?$")  # "off" may cancel a removal
-        self.assertFalse([file for file in target.iterdir() for plain in (b"secret", ZSTD_MAGIC) if plain in file.read_bytes()])
+        self.assertFalse(
+            [file for file in target.iterdir() for plain in (b"secret", ZSTD_MAGIC) if plain in file.read_bytes()]
+        )
         self.assertIn("encrypted", self.done("backup", "list", str(target)))
         self.refused(2, "newest backup there is encrypted", "backup", str(target))
         self.refused(2, "'kahuna restore' reads it", "import", str(next(target.glob("*.backup"))))
-        for flags, reason in ((), "is encrypted; name its key"), ((f"--key-file={self.key_file('b')}",), "with another key"):
+        for flags, reason in (
+            ((), "is encrypted; name its key"),
+            ((f"--key-file={self.key_file('b')}",), "with another key"),
+        ):
             self.refused(2, reason, "restore", str(target), f"--data={self.place}/refused", *flags)
             self.refused(1, reason, "backup", "check", str(target), *flags)
         self.assertFalse(list(self.place.glob("refused/*")))
@@ -105,6 +110,7 @@ class InDirectory(WithBackups):
 
     def kill_during_a_backup(self, target: pathlib.Path) -> Node | None:
         """Kills the node that has an unfinished file open. It is paused first, so that the backup cannot end meanwhile."""
+
         def writes(node: Node) -> bool:
             return bool(run("find", f"/proc/{node.pid}/fd", "-lname", f"*/{target.name}/*.partial", check=False).stdout)
 
@@ -120,8 +126,18 @@ class InDirectory(WithBackups):
         self.start_cluster()
         self.write(noise(2))
         target = self.place / "saved"
-        with Process(PROGRAM, "backup", "schedule", target, "--every=1s", "--keep=all", "--mib-per-second=1",
-                     "--timeout=60", "--endpoints", self.founders[0].address()):
+        with Process(
+            PROGRAM,
+            "backup",
+            "schedule",
+            target,
+            "--every=1s",
+            "--keep=all",
+            "--mib-per-second=1",
+            "--timeout=60",
+            "--endpoints",
+            self.founders[0].address(),
+        ):
             runner = until("a node is killed during its backup", lambda: self.kill_during_a_backup(target))
         unfinished = set(target.glob("*.partial"))
         self.founders.remove(runner)
@@ -149,7 +165,9 @@ class InDirectory(WithBackups):
         for _ in range(3):
             self.done("backup", str(target), "--full")
         earlier = set(target.iterdir())
-        self.assertIn("backups stay for 2d", self.done("backup", "schedule", str(target), "--every=1d", "--keep=2d", "--encrypt"))
+        self.assertIn(
+            "backups stay for 2d", self.done("backup", "schedule", str(target), "--every=1d", "--keep=2d", "--encrypt")
+        )
         until("there is a backup", lambda: "ok: the last good backup" in self.findings())
         self.assertLess(earlier, set(target.iterdir()))
         changed = str(target), "--every=1h", "--keep=all"
@@ -158,12 +176,16 @@ class InDirectory(WithBackups):
         self.assertTrue(self.schedule(*changed)["encrypted"])
         self.assertFalse(self.schedule(*changed, "--no-encrypt")["encrypted"])
         with tempfile.NamedTemporaryFile(dir="/tmp") as file:
-            self.assertIn("private /tmp", self.kahuna("backup", "schedule", file.name, *changed[1:], "--timeout=60").stderr)
+            self.assertIn(
+                "private /tmp", self.kahuna("backup", "schedule", file.name, *changed[1:], "--timeout=60").stderr
+            )
 
     def test_a_refused_deletion_is_a_warning(self) -> None:
         target = self.place / "saved"
         self.start_alone()
-        gone, parent, refused = (target / f"{self.json('backup', str(target), *flags)['id']}.backup" for flags in ([], ["--full"], []))
+        gone, parent, refused = (
+            target / f"{self.json('backup', str(target), *flags)['id']}.backup" for flags in ([], ["--full"], [])
+        )
         refused.unlink()
         refused.mkdir()  # not even root can unlink it
         self.schedule(str(target), "--every=1d", "--keep=1")
@@ -178,7 +200,9 @@ class InDirectory(WithBackups):
         self.mount("-t", "tmpfs", "-o", "size=3700k", "tmpfs", target)
         self.start_alone()
         self.write(noise(1))
-        oldest, good, damaged = (target / f"{self.json('backup', str(target), '--full')['id']}.backup" for _ in range(3))
+        oldest, good, damaged = (
+            target / f"{self.json('backup', str(target), '--full')['id']}.backup" for _ in range(3)
+        )
         self.refused(1, "No space", "backup", str(target), "--full")
         with damaged.open("r+b") as file:
             file.seek(500_000)
@@ -208,21 +232,31 @@ class InDirectory(WithBackups):
         self.assertRegex(self.done("backup", "list", target), f"(?s)CLUSTER.*{first['cluster']}.*{second['cluster']}")
         self.refused(2, "2 clusters.*--cluster", "restore", target, data)
         self.refused(1, "no backup of cluster 'x'", "restore", target, data, "--cluster=x")
-        self.assertEqual(self.json("restore", target, data, f"--cluster={first['cluster'][:12]}")["version"], first["version"])
+        self.assertEqual(
+            self.json("restore", target, data, f"--cluster={first['cluster'][:12]}")["version"], first["version"]
+        )
 
     def test_a_schedule_that_cannot_work_says_why(self) -> None:
         for line, reason in {
-            "/a": "--every 1h --keep 7d", "off --keep 1": "backup schedule off", "a --every 1h --keep 1": "absolute path",
-            "/a --every 1ms --keep 1": "--every must", "/a --every 24 --keep 1": "needs a unit",
-            "/a --every 1h --keep 0": "--keep is", "/a --every 1s --keep 7d": "--keep is",
-            "/a --every 1h --keep ever": "or 'all'", "/a --every 1h --keep 1 --encrypt --no-encrypt": "not both",
-            "gs://a --every 1h --keep 1": "is a URL", "s3:// --every 1h --keep 1": "s3://BUCKET",
+            "/a": "--every 1h --keep 7d",
+            "off --keep 1": "backup schedule off",
+            "a --every 1h --keep 1": "absolute path",
+            "/a --every 1ms --keep 1": "--every must",
+            "/a --every 24 --keep 1": "needs a unit",
+            "/a --every 1h --keep 0": "--keep is",
+            "/a --every 1s --keep 7d": "--keep is",
+            "/a --every 1h --keep ever": "or 'all'",
+            "/a --every 1h --keep 1 --encrypt --no-encrypt": "not both",
+            "gs://a --every 1h --keep 1": "is a URL",
+            "s3:// --every 1h --keep 1": "s3://BUCKET",
         }.items():
             with self.subTest(line):
                 self.refused(2, reason, "backup", "schedule", *line.split())
         self.start_alone()
-        for words, reason in (([f"{self.place}/saved", "--encrypt"], "no --backup-key-file"),
-                              ([f"{self.key_file('a')}/b", "--no-encrypt"], "Not a directory")):
+        for words, reason in (
+            ([f"{self.place}/saved", "--encrypt"], "no --backup-key-file"),
+            ([f"{self.key_file('a')}/b", "--no-encrypt"], "Not a directory"),
+        ):
             self.kahuna("backup", "schedule", *words, "--every=1h", "--keep=1")
             until(reason, lambda reason=reason: reason in self.last()["error"])
             self.refused(1, f"last attempt: failed .* on n1: .*{reason}", "backup", "schedule")
@@ -231,7 +265,13 @@ class InDirectory(WithBackups):
         until("the metric is cleared", lambda: self.metric("failing") == 0)
         self.kahuna("backup", "schedule", f"{self.place}/saved", "--every=1h", "--keep=1", "--encrypt")
         until("the new setting is tried at once", lambda: "no --backup-key-file" in self.last()["error"])
-        local = subprocess.run([PROGRAM, "local", f"--data={self.founders[0].data}"], capture_output=True, text=True, timeout=60, check=False)
+        local = subprocess.run(
+            [PROGRAM, "local", f"--data={self.founders[0].data}"],
+            capture_output=True,
+            text=True,
+            timeout=60,
+            check=False,
+        )
         self.assertIn("holds the data of one node", local.stderr)
 
     def test_a_backup_of_the_first_format_is_a_parent(self) -> None:
@@ -242,7 +282,11 @@ class InDirectory(WithBackups):
             return print("left out the first format: the released program does not run here")
         self.start_alone()
         self.write({"kept": "1", "changed": "1", "gone": "1"})
-        subprocess.run([release, "backup", target, "--endpoints", self.founders[0].address()], check=True, stdout=subprocess.DEVNULL)
+        subprocess.run(
+            [release, "backup", target, "--endpoints", self.founders[0].address()],
+            check=True,
+            stdout=subprocess.DEVNULL,
+        )
         self.write({"changed": "2", "new": "2"})
         self.done("delete", "gone")
         self.assertEqual(self.json("backup", str(target))["kind"], "incremental")
@@ -257,8 +301,17 @@ class InS3(WithBackups):
         self.proxy = self.enterContext(seaweed.Proxy(self.port))
         super().setUp()
         others = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")}
-        self.enterContext(unittest.mock.patch.dict(os.environ, others, clear=True, no_proxy="*", AWS_ACCESS_KEY_ID=seaweed.KEY_ID,
-                          AWS_SECRET_ACCESS_KEY=seaweed.SECRET, AWS_ENDPOINT_URL=f"http://127.0.0.1:{self.proxy.server_port}"))
+        self.enterContext(
+            unittest.mock.patch.dict(
+                os.environ,
+                others,
+                clear=True,
+                no_proxy="*",
+                AWS_ACCESS_KEY_ID=seaweed.KEY_ID,
+                AWS_SECRET_ACCESS_KEY=seaweed.SECRET,
+                AWS_ENDPOINT_URL=f"http://127.0.0.1:{self.proxy.server_port}",
+            )
+        )
 
     def test_a_multipart_upload_outlasts_faults_of_every_request(self) -> None:
         self.start_alone()
@@ -269,7 +322,9 @@ class InS3(WithBackups):
 
         def fail_once(line: str) -> int:
             attempts[line] += 1
-            if line.startswith("POST") and "uploadId" in line:  # 200 with an error, and then the lost response of a success
+            if (
+                line.startswith("POST") and "uploadId" in line
+            ):  # 200 with an error, and then the lost response of a success
                 return {1: 200, 2: seaweed.DROP_RESPONSE}.get(attempts[line], 0)
             return faults[attempts.total() % 4] if attempts[line] == 1 else 0
 
@@ -306,9 +361,11 @@ class InS3(WithBackups):
         self.start_alone()
         target = f"s3://{seaweed.BUCKET}/unused"
         for words in ("backup",), ("backup", "list"), ("restore", f"--data={self.place}/refused"):
-            for name, value, reason in (("AWS_SECRET_ACCESS_KEY", "wrong", "SignatureDoesNotMatch.*check AWS_"),
-                                        ("AWS_ACCESS_KEY_ID", "wrong", "InvalidAccessKeyId.*check AWS_"),
-                                        ("AWS_ACCESS_KEY_ID", "", "S3 needs AWS_ACCESS_KEY_ID")):
+            for name, value, reason in (
+                ("AWS_SECRET_ACCESS_KEY", "wrong", "SignatureDoesNotMatch.*check AWS_"),
+                ("AWS_ACCESS_KEY_ID", "wrong", "InvalidAccessKeyId.*check AWS_"),
+                ("AWS_ACCESS_KEY_ID", "", "S3 needs AWS_ACCESS_KEY_ID"),
+            ):
                 with self.subTest(reason, words=words), unittest.mock.patch.dict(os.environ, {name: value}):
                     self.refused(1 if value else 2, reason, *words, target)
             with self.subTest(words=words):

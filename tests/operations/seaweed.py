@@ -22,7 +22,9 @@ def find_weed() -> str | None:
     prefix = pathlib.Path(PROGRAM).parent.parent / "seaweedfs"
     found = shutil.which("weed") or shutil.which(f"{prefix}/bin/weed")
     if not found and shutil.which("micromamba"):
-        subprocess.run(["micromamba", "create", "-qy", "-p", prefix, "-c", "conda-forge", "seaweedfs"], check=True, timeout=600)
+        subprocess.run(
+            ["micromamba", "create", "-qy", "-p", prefix, "-c", "conda-forge", "seaweedfs"], check=True, timeout=600
+        )
         return str(prefix / "bin/weed")
     return found
 
@@ -35,13 +37,32 @@ def seaweed(weed: str, place: pathlib.Path) -> Iterator[int]:
     (place / "s3.json").write_text(json.dumps({"identities": [identity]}))
     names = [f"{part}.port{grpc}" for part in ("master", "volume", "filer", "s3") for grpc in ("", ".grpc")]
     ports = {name: reserve_port() for name in names}
-    words = ("server -dir=. -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.telemetry=false -master.peers=none -master.volumeSizeLimitMB=64 "
-             "-volume.max=32 -volume.minFreeSpace=0 -filer.localSocket=filer.sock -s3 -s3.ip.bind=127.0.0.1 -s3.config=s3.json "
-             "-s3.localSocket=s3.sock -s3.port.iceberg=0").split() + [f"-{name}={port}" for name, port in ports.items()]
+    words = (
+        "server -dir=. -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.telemetry=false -master.peers=none -master.volumeSizeLimitMB=64 "
+        "-volume.max=32 -volume.minFreeSpace=0 -filer.localSocket=filer.sock -s3 -s3.ip.bind=127.0.0.1 -s3.config=s3.json "
+        "-s3.localSocket=s3.sock -s3.port.iceberg=0"
+    ).split() + [f"-{name}={port}" for name, port in ports.items()]
 
     def has_made_bucket() -> bool:
-        return subprocess.run(["curl", "-sf", "-XPUT", "--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:s3", "-u", f"{KEY_ID}:{SECRET}",
-                               "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", f"http://127.0.0.1:{ports['s3.port']}/{BUCKET}"]).returncode == 0
+        return (
+            subprocess.run(
+                [
+                    "curl",
+                    "-sf",
+                    "-XPUT",
+                    "--noproxy",
+                    "*",
+                    "--aws-sigv4",
+                    "aws:amz:us-east-1:s3",
+                    "-u",
+                    f"{KEY_ID}:{SECRET}",
+                    "-H",
+                    "x-amz-content-sha256: UNSIGNED-PAYLOAD",
+                    f"http://127.0.0.1:{ports['s3.port']}/{BUCKET}",
+                ]
+            ).returncode
+            == 0
+        )
 
     with Process(weed, "-logtostderr", *words, cwd=place) as server:
         try:
@@ -81,7 +102,12 @@ class Forwarding(http.server.BaseHTTPRequestHandler):
         headers = []
         if fault in (0, DROP_RESPONSE):
             with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.server.port, timeout=120)) as real:
-                real.request(self.command, self.path, sent or None, {name: value for name, value in self.headers.items() if name != "Expect"})
+                real.request(
+                    self.command,
+                    self.path,
+                    sent or None,
+                    {name: value for name, value in self.headers.items() if name != "Expect"},
+                )
                 response = real.getresponse()
                 status, body = response.status, response.read()
                 headers = [each for each in response.getheaders() if each[0].lower() in ("etag", "content-range")]

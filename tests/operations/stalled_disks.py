@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A node's log says why its disk makes no progress.
 
-    stalled_disks.py KAHUNA
+stalled_disks.py KAHUNA
 """
 
 import os
@@ -20,8 +20,13 @@ class StalledDisks(WithNodes):
         self.node, self.hang, self.full = self.founders[0], self.place / "hang", self.place / "full"
         library = self.place / "faulty_syncs.so"
         run("cc", "-shared", "-fPIC", "-o", library, pathlib.Path(__file__).with_name("faulty_syncs.c"))
-        self.node.wrapper = ["env", f"LD_PRELOAD={library}", f"HANG_FILE={self.hang}", f"FULL_FILE={self.full}",
-                             f"ASAN_OPTIONS={os.environ.get('ASAN_OPTIONS', '')}:verify_asan_link_order=0"]
+        self.node.wrapper = [
+            "env",
+            f"LD_PRELOAD={library}",
+            f"HANG_FILE={self.hang}",
+            f"FULL_FILE={self.full}",
+            f"ASAN_OPTIONS={os.environ.get('ASAN_OPTIONS', '')}:verify_asan_link_order=0",
+        ]
         self.start_single("--io", "epoll", "--flush-mib", "1")
         self.await_cluster()
 

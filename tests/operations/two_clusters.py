@@ -26,7 +26,10 @@ class TwoClusters(unittest.TestCase):
 
     def await_members(self, count: int) -> None:
         self.cluster.await_ready()
-        until("all nodes vote", lambda: [each["state"] for each in self.cluster.json("members", "list")].count("member") == count)
+        until(
+            "all nodes vote",
+            lambda: [each["state"] for each in self.cluster.json("members", "list")].count("member") == count,
+        )
 
     def wipe(self, *nodes: Node) -> None:
         for node in nodes:
@@ -36,7 +39,15 @@ class TwoClusters(unittest.TestCase):
     def restore_alone(self, *nodes: Node) -> None:
         self.wipe(*nodes)
         for node in nodes:
-            run(PROGRAM, "restore", self.backup, "--data", node.data, "--partitions=1", f"--founders={node.name}={node.address()}")
+            run(
+                PROGRAM,
+                "restore",
+                self.backup,
+                "--data",
+                node.data,
+                "--partitions=1",
+                f"--founders={node.name}={node.address()}",
+            )
 
     def doctor(self, at: Node | None = None) -> str:
         return str(self.cluster.run("doctor", "cluster", at=at, check=False).stdout)
@@ -121,7 +132,13 @@ class TwoClusters(unittest.TestCase):
 
     def test_all_commands_of_a_shell_keep_to_one_cluster(self) -> None:
         (n1,) = self.begin(founders=1, size=1)
-        with spawn(self.cluster.command("shell"), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as shell:
+        with spawn(
+            self.cluster.command("shell"),
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+        ) as shell:
             print("put first 1 --timeout 60", file=shell.stdin, flush=True)
             until("the shell has written", lambda: self.cluster.run("get", "first", check=False).returncode == 0)
             self.wipe(n1)

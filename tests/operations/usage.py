@@ -34,16 +34,32 @@ class WithClients(WithNodes):
         return Process(PROGRAM, *words, "--endpoints", self.founders[0].address())
 
     def load(self, prefix: str, keys: int, *flags: str) -> Process:
-        return self.running("bench", "--prefix", prefix, "--keys", str(keys), "--duration", "5m", "--connections", "2",
-                            "--timeout=60", *flags)
+        return self.running(
+            "bench",
+            "--prefix",
+            prefix,
+            "--keys",
+            str(keys),
+            "--duration",
+            "5m",
+            "--connections",
+            "2",
+            "--timeout=60",
+            *flags,
+        )
 
     def first(self, table: str, *words: str) -> Any:
         return (self.json("top", *words)[table] or [{"name": ""}])[0]
 
     def sizes(self, *words: str) -> dict[str, tuple[int, int]]:
         rows = self.json("du", *words)["rows"]
-        return {row.get("name", "") if row["kind"] == "prefix" else f"({row['kind']}){row.get('name', '')}":
-                (row["keys"], row["bytes"]) for row in rows}
+        return {
+            row.get("name", "") if row["kind"] == "prefix" else f"({row['kind']}){row.get('name', '')}": (
+                row["keys"],
+                row["bytes"],
+            )
+            for row in rows
+        }
 
     def redis(self, database: int = 0, node: int = 0) -> Client:
         client = self.enterContext(Client(self.founders[node].ports["redis"]))
@@ -54,14 +70,25 @@ class WithClients(WithNodes):
 class Reports(WithClients):
     def test_top_names_the_hot_key_its_prefix_and_waits_for_locks(self) -> None:
         self.start_cluster()
-        with self.load("cold/", 1000, "--workload=put", "--rate=100"), self.load("hot/", 1, "--workload=get", "--rate=300"):
+        with (
+            self.load("cold/", 1000, "--workload=put", "--rate=100"),
+            self.load("hot/", 1, "--workload=get", "--rate=300"),
+        ):
             until("the hot key is first", lambda: self.first("keys")["name"].startswith("hot/"))
             until("its prefix is first", lambda: self.first("prefixes")["name"] == "hot/")
-            until("it counts reads", lambda: self.first("keys")["reads_per_second"] > self.first("keys")["writes_per_second"])
+            until(
+                "it counts reads",
+                lambda: self.first("keys")["reads_per_second"] > self.first("keys")["writes_per_second"],
+            )
             until("a prefix narrows it", lambda: self.first("keys", "cold/")["name"].startswith("cold/"))
-            self.assertRegex(self.done("top", "--limit=1"), r"READS/S +WRITES/S +KEY\n.*\n\nREADS/S +WRITES/S +PREFIX\n")
+            self.assertRegex(
+                self.done("top", "--limit=1"), r"READS/S +WRITES/S +KEY\n.*\n\nREADS/S +WRITES/S +PREFIX\n"
+            )
         redis = self.redis(3)
-        until("it sees Redis", lambda: redis("HINCRBY", "hits", "a", 1) and self.first("keys", "hits").get("database") == 3)
+        until(
+            "it sees Redis",
+            lambda: redis("HINCRBY", "hits", "a", 1) and self.first("keys", "hits").get("database") == 3,
+        )
 
         self.done("lock", "door", "--owner=ada", "--ttl=1h")
         with self.running("lock", "door", "--owner=bob", "--ttl=1h"):
@@ -84,7 +111,10 @@ class Reports(WithClients):
             until("an account is first", lambda: self.first("contended_keys")["name"].startswith("bank/"))
             until("it has conflicts", lambda: self.first("contended_keys").get("conflicts_per_second", 0) > 0)
             until("it has waits", lambda: self.first("contended_keys").get("waits_per_second", 0) > 0)
-            until("the text has the table", lambda: re.search(r"CONFLICTS/S +WAITS/S +CONTENDED KEY\n.* bank/", self.done("top")))
+            until(
+                "the text has the table",
+                lambda: re.search(r"CONFLICTS/S +WAITS/S +CONTENDED KEY\n.* bank/", self.done("top")),
+            )
             self.assertEqual(self.json("top", "other/")["contended_keys"], [])
         for name in "attempts", "conflicts", "waits", "wait_seconds":
             self.assertGreater(total(f"transaction_{name}"), 0, name)
@@ -103,16 +133,36 @@ class Reports(WithClients):
         self.done("user", "grant", "ada", "team", *root)
         with self.load("team/", 10, "--workload=put", "--rate=100", *ada) as load:
             load.until("ada is first", lambda: self.first("users", *root)["name"] == "ada")
-        for words in ("top",), ("du",), ("lease", "list"), ("quota", "list"), ("quota", "set", "1", "--db=1"), ("backup", "schedule", "off"):
+        for words in (
+            ("top",),
+            ("du",),
+            ("lease", "list"),
+            ("quota", "list"),
+            ("quota", "set", "1", "--db=1"),
+            ("backup", "schedule", "off"),
+        ):
             self.assertEqual(self.kahuna(*words, *ada).returncode, 6, words)
 
     def test_du_is_exact_and_leases_are_listed(self) -> None:
         self.start_cluster()
         self.done("delete", "ready")
-        self.assertEqual(self.json("du"), {"keys": 0, "bytes": 0, "history_bytes": 1, "rows": [
-            {"kind": "keys", "keys": 0, "bytes": 0, "history_bytes": 1}]})
+        self.assertEqual(
+            self.json("du"),
+            {
+                "keys": 0,
+                "bytes": 0,
+                "history_bytes": 1,
+                "rows": [{"kind": "keys", "keys": 0, "bytes": 0, "history_bytes": 1}],
+            },
+        )
         # A partition needs several pages for these.
-        keys = {f"a/{i % 2}/{i}": "v" * (i % 5) for i in range(20_000)} | {"a/1/more": "1", "b:1": "22", "b:é": "", "loose": "1", "/c/d": "4"}
+        keys = {f"a/{i % 2}/{i}": "v" * (i % 5) for i in range(20_000)} | {
+            "a/1/more": "1",
+            "b:1": "22",
+            "b:é": "",
+            "loose": "1",
+            "/c/d": "4",
+        }
         self.write(keys | {"a/gone": "1"})
         self.done("delete", "a/gone")
         self.done("split", "a/1/5")
@@ -126,7 +176,10 @@ class Reports(WithClients):
         whole = self.sizes()
         self.assertEqual(whole.pop("(keyspace)team")[0], 3)
         whole.pop("(keyspace)default", None)
-        self.assertEqual(whole, {"a/": size("a/"), "b:": size("b:"), "/c/": size("/c/"), "(keys)": size("loose"), "(database)2": (3, 12)})
+        self.assertEqual(
+            whole,
+            {"a/": size("a/"), "b:": size("b:"), "/c/": size("/c/"), "(keys)": size("loose"), "(database)2": (3, 12)},
+        )
         deleted = {"(keys)": (0, 0)}  # this row has only the history of a/gone
         self.assertEqual(self.sizes("a/"), {"a/0/": size("a/0/"), "a/1/": size("a/1/")} | deleted)
         self.assertEqual(self.sizes("a/", "--limit=1"), {"a/1/": size("a/1/"), "(other_prefixes)": size("a/0/")})
@@ -145,19 +198,33 @@ class Reports(WithClients):
         self.done("delete", "gone")
         self.done("lease", "revoke", revoked)
         leases = self.json("lease", "list")["leases"]
-        self.assertEqual({each["lease"]: (each["ttl_ms"], each["keys"]) for each in leases}, {used: (3_600_000, 1), idle: (7_200_000, 0)})
+        self.assertEqual(
+            {each["lease"]: (each["ttl_ms"], each["keys"]) for each in leases},
+            {used: (3_600_000, 1), idle: (7_200_000, 0)},
+        )
         self.assertTrue(all(0 < each["left_ms"] <= each["ttl_ms"] for each in leases), leases)
 
     def test_bad_input_is_refused_before_any_request(self) -> None:
         for line, reason in {
-            "top --limit 101": "--limit", "top --every 1ms": "100ms or more",
-            "du --db 16": "--db", "du --db 1 --keyspace a": "not both", "du --keyspace a/b": "--keyspace",
-            "quota set --db 1": "set SIZE SCOPE", "quota set 1MB": "SCOPE is", "quota raise": "list",
-            "quota set 0 --db 1": "not a size", "quota set 1XB --db 1": "not a size", "quota set nan --db 1": "not a size",
-            "quota set 1 --prefix __kahuna:a": "__kahuna:", "quota set 1 --db 1 --keyspace a": "SCOPE is",
-            "quota set --db 1 --retention 10ms": "1s or more", "quota set --db 1 --revisions 0": "1 or more",
-            "quota set --keyspace a --retention 5s": "--history", "quota list --revisions 2": "SCOPE is",
-            "du __kahuna:": "reserved", "lease list 1": "list",
+            "top --limit 101": "--limit",
+            "top --every 1ms": "100ms or more",
+            "du --db 16": "--db",
+            "du --db 1 --keyspace a": "not both",
+            "du --keyspace a/b": "--keyspace",
+            "quota set --db 1": "set SIZE SCOPE",
+            "quota set 1MB": "SCOPE is",
+            "quota raise": "list",
+            "quota set 0 --db 1": "not a size",
+            "quota set 1XB --db 1": "not a size",
+            "quota set nan --db 1": "not a size",
+            "quota set 1 --prefix __kahuna:a": "__kahuna:",
+            "quota set 1 --db 1 --keyspace a": "SCOPE is",
+            "quota set --db 1 --retention 10ms": "1s or more",
+            "quota set --db 1 --revisions 0": "1 or more",
+            "quota set --keyspace a --retention 5s": "--history",
+            "quota list --revisions 2": "SCOPE is",
+            "du __kahuna:": "reserved",
+            "lease list 1": "list",
         }.items():
             with self.subTest(line):
                 self.refused(2, reason, *line.split())
@@ -166,7 +233,10 @@ class Reports(WithClients):
 class Quotas(WithClients):
     def await_all_nodes(self, key: str, status: int) -> None:
         for node in self.founders:
-            until(f"a put at {node.name} ends with {status}", lambda node=node: self.kahuna("put", key, "", at=node).returncode == status)
+            until(
+                f"a put at {node.name} ends with {status}",
+                lambda node=node: self.kahuna("put", key, "", at=node).returncode == status,
+            )
 
     def test_a_full_prefix_refuses_writes_until_keys_are_deleted(self) -> None:
         self.start_cluster()
@@ -182,13 +252,20 @@ class Quotas(WithClients):
         self.assertEqual(self.kahuna("get", "other", "--timeout=60").returncode, 1)
         status, body = fetch(self.founders[1].ports["http"], "/v1/keys/team/new", "1", "PUT")
         self.assertRegex(f"{status} {body}", f"^400 .*{reason}")
-        status, body = fetch(self.founders[1].ports["http"], "/v1/kv/try-set", {"key": "team/new", "value": "", "durability": 1})
+        status, body = fetch(
+            self.founders[1].ports["http"], "/v1/kv/try-set", {"key": "team/new", "value": "", "durability": 1}
+        )
         self.assertEqual(json.loads(body)["type"], 100)
         port = self.founders[1].ports["http"]
         request_id = json.loads(fetch(port, "/kahuna.v1.Cluster/Status", {})[1])["watermark"] + ":1234567"
         self.assertRegex(fetch(port, "/kahuna.v1.Keys/Put", {"key": "team/new", "requestId": request_id})[1], reason)
         redis = self.redis(node=2)
-        for command in ("SET", "team/new", 1), ("MSET", "a", 1, "team/new", 1), ("APPEND", "team/0", 1), ("RPUSH", "team/list", 1):
+        for command in (
+            ("SET", "team/new", 1),
+            ("MSET", "a", 1, "team/new", 1),
+            ("APPEND", "team/0", 1),
+            ("RPUSH", "team/list", 1),
+        ):
             self.assertRaisesRegex(ErrorReply, reason, redis, *command)
         self.assertEqual(redis("GET", "team/0"), KILOBYTE.encode())
         self.assertEqual(self.done("get", "team/0"), KILOBYTE + "\n")
@@ -204,9 +281,11 @@ class Quotas(WithClients):
         self.assertRegex(self.done("quota", "list"), r"full +team/\n")
         self.done("delete", "team/0")
         self.await_all_nodes("team/new", 0)
-        quota, = self.json("quota", "list")["quotas"]
-        self.assertEqual(quota | {"history_bytes": 0},
-                         {"name": "team/", "quota_bytes": 3000, "bytes": 2020, "keys": 3, "history_bytes": 0, "full": False})
+        (quota,) = self.json("quota", "list")["quotas"]
+        self.assertEqual(
+            quota | {"history_bytes": 0},
+            {"name": "team/", "quota_bytes": 3000, "bytes": 2020, "keys": 3, "history_bytes": 0, "full": False},
+        )
         self.assertRegex(self.done("quota", "set", "1KiB", "--prefix=team/"), "full")
         self.await_all_nodes("team/new", 2)
         self.done("quota", "remove", "--prefix=team/")
@@ -255,15 +334,32 @@ class Quotas(WithClients):
 
         until("the database is full", lambda: is_refused("SET", "text", "1"))
         member = f"{4:040}"
-        for line in ("RPUSH %:RPUSH a", "SADD %:SADD a", "ZADD %:ZADD 1 a", "HSET %:HSET a b", f"HSET %:HSET {member} longer",
-                     "COPY %:SADD copy", "INCR text"):
+        for line in (
+            "RPUSH %:RPUSH a",
+            "SADD %:SADD a",
+            "ZADD %:ZADD 1 a",
+            "HSET %:HSET a b",
+            f"HSET %:HSET {member} longer",
+            "COPY %:SADD copy",
+            "INCR text",
+        ):
             for name in "small", "paged":
                 with self.subTest(line, name=name):
                     self.assertTrue(is_refused(*line.replace("%", name).split()))
         self.assertTrue(is_refused("EVAL", "return redis.call('SET', KEYS[1], 1)", "1", "text"))
-        for line in ("LPOP %:RPUSH", "BRPOP %:RPUSH 1", f"LREM %:RPUSH 1 {member}", "LTRIM %:RPUSH 1 -1", "SPOP %:SADD",
-                     "BLMOVE %:RPUSH %:taken LEFT RIGHT 1",
-                     "ZPOPMIN %:ZADD", f"ZREM %:ZADD {member}", f"HDEL %:HSET {member}", "EXPIRE %:HSET 1000", "HLEN %:HSET"):
+        for line in (
+            "LPOP %:RPUSH",
+            "BRPOP %:RPUSH 1",
+            f"LREM %:RPUSH 1 {member}",
+            "LTRIM %:RPUSH 1 -1",
+            "SPOP %:SADD",
+            "BLMOVE %:RPUSH %:taken LEFT RIGHT 1",
+            "ZPOPMIN %:ZADD",
+            f"ZREM %:ZADD {member}",
+            f"HDEL %:HSET {member}",
+            "EXPIRE %:HSET 1000",
+            "HLEN %:HSET",
+        ):
             for name in "small", "paged":
                 with self.subTest(line, name=name):
                     self.assertTrue(redis(*line.replace("%", name).split()))

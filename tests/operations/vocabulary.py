@@ -74,7 +74,9 @@ def rest() -> list[bytes]:
             by_route.setdefault(line["request"], []).append(line.get("body"))
     for method, path in found_in("rest/*.cc", r'"(GET|POST)", "(/v1/[^"]+)"'):
         by_route.setdefault(f"{method} {path}", []).append({"key": "a", "keySpace": "a"} if method == "POST" else None)
-    requests = [http1(route.split()[0], route.split()[1], body) for route, bodies in by_route.items() for body in bodies[:3]]
+    requests = [
+        http1(route.split()[0], route.split()[1], body) for route, bodies in by_route.items() for body in bodies[:3]
+    ]
     for path in "/v1/keys/a", "/v1/keys?prefix=a", "/v1/keys/a?watch", "/v1/keys?prefix=a&watch", "/v1/openapi.json":
         requests += [http1(method, path) for method in ("GET", "PUT", "DELETE")]
     return requests

@@ -4,6 +4,7 @@
 Three nodes of FIRST lose one to kill -9. Then SECOND takes over their directories one by one, and FIRST takes them back.
 Every step writes, and every acknowledged write must stay. Each program restores a backup of the other.
 """
+
 import json
 import os
 import random
@@ -22,7 +23,9 @@ class Mixed(Cluster):
             node.data = Path(data, node.name)
 
     def call(self, client: str, *arguments: str, feed: str = "") -> str:
-        return run(client, *arguments, "--endpoints", self.endpoints(), "--timeout", 120, input=feed, timeout_s=600).stdout
+        return run(
+            client, *arguments, "--endpoints", self.endpoints(), "--timeout", 120, input=feed, timeout_s=600
+        ).stdout
 
     def crash(self, node: Node) -> None:
         self.check()
@@ -47,6 +50,7 @@ class Mixed(Cluster):
         def has_flushed() -> bool:
             self.write(client, written)
             return all(set(node.data.rglob("*.sst")) - before for node in self.nodes)
+
         until("the nodes write table files", has_flushed, timeout_s=300)
 
 
@@ -62,8 +66,17 @@ def main(first: str, second: str) -> None:
             cluster.await_new_tables(new, written)
             cluster.call(old, "backup", f"backup{number}")
             restored = Mixed(new, f"restored{number}")
-            run(new, "restore", f"backup{number}", "--data", f"restored{number}", *restored.nodes[0].membership(), "--partitions", 3,
-                timeout_s=600)
+            run(
+                new,
+                "restore",
+                f"backup{number}",
+                "--data",
+                f"restored{number}",
+                *restored.nodes[0].membership(),
+                "--partitions",
+                3,
+                timeout_s=600,
+            )
             with restored:
                 restored.compare(new, written)
             for node in cluster.nodes:

@@ -1,4 +1,5 @@
 """Carries out the Dockerfile without a container engine, and starts the result as Docker, compose and Kubernetes would."""
+
 import json
 import re
 from collections.abc import Mapping
@@ -25,13 +26,17 @@ class Image:
             elif instruction == "RUN":
                 assert not self.settings, f"RUN after {list(self.settings)} is not emulated"
                 context = re.match(r"--mount=type=bind,target=([\w/]+) +", argument)
-                self.root.call(["sh", "-c", argument[context.end() if context else 0:]], self.environment,
-                               [bind(PACKAGE, context[1], "ro")] if context else [])
+                self.root.call(
+                    ["sh", "-c", argument[context.end() if context else 0 :]],
+                    self.environment,
+                    [bind(PACKAGE, context[1], "ro")] if context else [],
+                )
             elif instruction == "ENV" and (variable := re.fullmatch(r"(\w+)=([^\s\"'$]*)", argument)):
                 self.environment[variable[1]] = variable[2]
             else:
-                assert instruction in ("USER", "WORKDIR", "VOLUME", "EXPOSE", "HEALTHCHECK", "ENTRYPOINT", "CMD"), \
+                assert instruction in ("USER", "WORKDIR", "VOLUME", "EXPOSE", "HEALTHCHECK", "ENTRYPOINT", "CMD"), (
                     f"{instruction} {argument} is not emulated"
+                )
                 self.settings[instruction] = argument
 
     def words(self, instruction: str) -> list[str]:
@@ -43,7 +48,11 @@ class Container(Installation):
 
     def __init__(self, image: Image, mount_path: str = "") -> None:
         super().__init__(image.root, "/usr")
-        self.image, self.volume, self.mount_path = image, image.root.place / "volume", mount_path or image.settings["VOLUME"]
+        self.image, self.volume, self.mount_path = (
+            image,
+            image.root.place / "volume",
+            mount_path or image.settings["VOLUME"],
+        )
         self.uid, self.gid = map(int, image.settings["USER"].split(":"))
         self.environment = dict(image.environment)
         self.working_directory = image.settings.get("WORKDIR", "/")
@@ -52,7 +61,9 @@ class Container(Installation):
 
     def restrict(self, is_read_only: bool, dropped: list[str], may_escalate: bool) -> None:
         self.mounts += [READ_ONLY] if is_read_only else []
-        self.restrictions += [f"--bounding-set=-{name.lower()}" for name in dropped] + ([] if may_escalate else ["--no-new-privs"])
+        self.restrictions += [f"--bounding-set=-{name.lower()}" for name in dropped] + (
+            [] if may_escalate else ["--no-new-privs"]
+        )
 
     def replace_disk(self) -> None:
         """A new volume belongs to root, unless the image has that folder: then it gets its owner, mode and contents."""
@@ -70,9 +81,14 @@ class ComposeService(Container):
         service = yaml.safe_load((SOURCE / "deploy/container/compose.yaml").read_text())["services"]["n1"]
         super().__init__(image, service["volumes"][0].partition(":")[2])
         self.server_words = image.words("ENTRYPOINT") + service["command"]
-        self.environment |= {name: value.replace("${COMPOSE_PROJECT_NAME:-kahuna}", "kahuna")
-                             for name, value in service["environment"].items() if name != "KAHUNA_FOUNDERS"}
-        self.restrict(service["read_only"], service["cap_drop"], "no-new-privileges:true" not in service["security_opt"])
+        self.environment |= {
+            name: value.replace("${COMPOSE_PROJECT_NAME:-kahuna}", "kahuna")
+            for name, value in service["environment"].items()
+            if name != "KAHUNA_FOUNDERS"
+        }
+        self.restrict(
+            service["read_only"], service["cap_drop"], "no-new-privileges:true" not in service["security_opt"]
+        )
 
 
 class Pod(Container):
@@ -84,7 +100,9 @@ class Pod(Container):
         self.server_words = image.words("ENTRYPOINT") + container["args"]
         self.volume_group = pod["securityContext"]["fsGroup"]
         security = container["securityContext"]
-        self.restrict(security["readOnlyRootFilesystem"], security["capabilities"]["drop"], security["allowPrivilegeEscalation"])
+        self.restrict(
+            security["readOnlyRootFilesystem"], security["capabilities"]["drop"], security["allowPrivilegeEscalation"]
+        )
 
     def replace_disk(self) -> None:
         """Kubernetes copies nothing from the image. It gives the new file system to `fsGroup`."""

@@ -1,4 +1,5 @@
 """An installed program, and the way in which its nodes start. image.py and unit.py have the other kinds."""
+
 import shutil
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -27,8 +28,17 @@ class Installation:
         self.server_words = ["kahuna", "server", "--data", f"{STATE}/data", "--http", "127.0.0.1:8081"]
 
     def command(self, words: Sequence[str], variables: Mapping[str, str]) -> list[str]:
-        user = ["setpriv", f"--reuid={self.uid}", f"--regid={self.gid}", "--clear-groups", "--pdeathsig=keep", *self.restrictions]
-        return self.root.command([*user, "env", "-C", self.working_directory, *words], {**self.environment, **variables}, self.mounts)
+        user = [
+            "setpriv",
+            f"--reuid={self.uid}",
+            f"--regid={self.gid}",
+            "--clear-groups",
+            "--pdeathsig=keep",
+            *self.restrictions,
+        ]
+        return self.root.command(
+            [*user, "env", "-C", self.working_directory, *words], {**self.environment, **variables}, self.mounts
+        )
 
     def replace_disk(self) -> None:
         """Leaves STATE as a first start finds it."""
@@ -38,4 +48,7 @@ class Installation:
         return Process(*self.command(self.server_words, variables), name="the server")
 
     def is_ready(self, variables: Mapping[str, str]) -> bool:
-        return run(*self.command(["kahuna", "status", "--endpoints", "127.0.0.1:2073"], variables), check=False).returncode == 0
+        return (
+            run(*self.command(["kahuna", "status", "--endpoints", "127.0.0.1:2073"], variables), check=False).returncode
+            == 0
+        )

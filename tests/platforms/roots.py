@@ -2,6 +2,7 @@
 
 Each command has its own mounts and process ids, so neither a mount nor a process outlives it.
 """
+
 import os
 import re
 import shlex
@@ -70,8 +71,21 @@ class Root:
 
     def command(self, words: Sequence[str], environment: Mapping[str, str], mounts: Sequence[str] = ()) -> list[str]:
         """`words` becomes process 1. `mounts` are shell commands, which run in the root's folder before it is entered."""
-        return ["unshare", "--mount", "--pid", "--kill-child", "bash", "-c", ENTER.format(mounts="\n".join(mounts), path=PATH),
-                str(self.path), "env", "-i", f"PATH={PATH}", *map("=".join, environment.items()), *words]
+        return [
+            "unshare",
+            "--mount",
+            "--pid",
+            "--kill-child",
+            "bash",
+            "-c",
+            ENTER.format(mounts="\n".join(mounts), path=PATH),
+            str(self.path),
+            "env",
+            "-i",
+            f"PATH={PATH}",
+            *map("=".join, environment.items()),
+            *words,
+        ]
 
     def call(self, words: Sequence[str], environment: Mapping[str, str], mounts: Sequence[str]) -> None:
         """Runs a command as root, with this machine's settings for the network. Raises ProcessError."""
@@ -89,6 +103,15 @@ class Root:
         if (SOURCE / ".git").is_file():  # a worktree names its repository by an absolute path
             common = run("git", "rev-parse", "--path-format=absolute", "--git-common-dir", cwd=SOURCE).stdout.strip()
             mounts.append(bind(Path(common), common, "ro"))
-        self.call(["env", "-C", "/src", "bash", "-euo", "pipefail", "-c", script],
-                  {"LC_ALL": "C.UTF-8", "TMPDIR": "/tmp", "DEBIAN_FRONTEND": "noninteractive",
-                   "GIT_CONFIG_COUNT": "1", "GIT_CONFIG_KEY_0": "safe.directory", "GIT_CONFIG_VALUE_0": "*"}, mounts)
+        self.call(
+            ["env", "-C", "/src", "bash", "-euo", "pipefail", "-c", script],
+            {
+                "LC_ALL": "C.UTF-8",
+                "TMPDIR": "/tmp",
+                "DEBIAN_FRONTEND": "noninteractive",
+                "GIT_CONFIG_COUNT": "1",
+                "GIT_CONFIG_KEY_0": "safe.directory",
+                "GIT_CONFIG_VALUE_0": "*",
+            },
+            mounts,
+        )

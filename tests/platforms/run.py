@@ -11,6 +11,7 @@
 The first four run the README's first use, TLS, and backups to SeaweedFS with their restores. Without a CHECK all run.
 The roots for debian13 and aarch64 stay, so a later run builds only what has changed. --quick packages without a profile.
 """
+
 import contextlib
 import os
 import platform
@@ -30,7 +31,9 @@ from platforms.services import weed_program
 from platforms.stories import check_readme, check_tls_and_backups
 from platforms.unit import Unit
 
-UNPACK = "rm -rf /opt/host; mkdir /opt/host; tar -xf /package/kahuna-*-$(uname -m).tar.gz -C /opt/host --strip-components=1"
+UNPACK = (
+    "rm -rf /opt/host; mkdir /opt/host; tar -xf /package/kahuna-*-$(uname -m).tar.gz -C /opt/host --strip-components=1"
+)
 CROSS_PACKAGES = r"""dpkg --add-architecture arm64; . cmake/packages.sh
     need "${tool_packages[@]}" "${packaging_packages[@]}" 'g\+\+-aarch64-linux-gnu' qemu-user
     FOREIGN=arm64 need "${library_packages[@]}" "${bundled_packages[@]}" """
@@ -79,7 +82,9 @@ def wheel() -> None:
 
 def deb(release: str = HOST_RELEASE, package: Path = PACKAGE) -> None:
     root = Root("deb", release)
-    root.run("apt-get update -qq; apt-get install -y -qq --no-install-recommends /package/kahuna_*.deb >/dev/null", package)
+    root.run(
+        "apt-get update -qq; apt-get install -y -qq --no-install-recommends /package/kahuna_*.deb >/dev/null", package
+    )
     installed = Unit(root)
     check_readme(installed)
     check_tls_and_backups(installed)
@@ -101,14 +106,19 @@ def debian13() -> None:
 def aarch64() -> None:
     # The archive of this machine runs in the root too, so the root must not have an older glibc.
     root = Root("aarch64", "bookworm" if HOST_RELEASE == "bookworm" else "trixie", is_kept=True)
-    root.run(CROSS_PACKAGES + """
+    root.run(
+        CROSS_PACKAGES
+        + """
         rocksdb=$(deploy/rocksdb/build "$(compile_jobs)" cmake/aarch64.cmake)
         cmake --preset aarch64 -DRocksDB_DIR="$rocksdb" >/dev/null
         ninja -C build/aarch64 -k0 -j "$(compile_jobs)" kahuna {runtime,journal,engine,raft,partition}_tests
         deploy/archive/make.py build/aarch64 /package
         # pip refuses `/package/*.whl` if one of them is for another processor.
-        rm -rf /package/aarch64; mkdir /package/aarch64; mv /package/*_aarch64.whl /package/aarch64""")
-    root.run(f"{UNPACK}; tests/platforms/aarch64.py /opt/host/bin/kahuna build/aarch64 /package/kahuna-*-aarch64.tar.gz")
+        rm -rf /package/aarch64; mkdir /package/aarch64; mv /package/*_aarch64.whl /package/aarch64"""
+    )
+    root.run(
+        f"{UNPACK}; tests/platforms/aarch64.py /opt/host/bin/kahuna build/aarch64 /package/kahuna-*-aarch64.tar.gz"
+    )
 
 
 def main(arguments: list[str]) -> None:
@@ -132,7 +142,9 @@ def main(arguments: list[str]) -> None:
         began, before = time.monotonic(), len(failures)
         with step(name):
             checks[name]()
-        results.append(f"{name} {'passes' if len(failures) == before else 'FAILS'} after {time.monotonic() - began:.0f} s")
+        results.append(
+            f"{name} {'passes' if len(failures) == before else 'FAILS'} after {time.monotonic() - began:.0f} s"
+        )
         print(f"platforms: {results[-1]}", flush=True)
     print("\nplatforms:", *results, sep="\n  ", flush=True)
     if failures:

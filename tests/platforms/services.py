@@ -1,4 +1,5 @@
 """The surroundings of an installation: a network without a route out, certificates, and a real S3 server."""
+
 import contextlib
 import ctypes
 import os
@@ -23,12 +24,15 @@ CLONE_NEWNET = 0x40000000
 def weed_program() -> str:
     if weed := seaweed.find_weed():
         return weed
-    sys.exit("platforms: the checks need SeaweedFS: put its program weed on PATH, or install micromamba, which fetches it")
+    sys.exit(
+        "platforms: the checks need SeaweedFS: put its program weed on PATH, or install micromamba, which fetches it"
+    )
 
 
 @contextlib.contextmanager
 def private_network() -> Iterator[None]:
     """This thread and its new children have only loopback, so the default ports are free."""
+
     def check(status: int) -> None:
         if status != 0:
             raise OSError(f"cannot change the network namespace: {os.strerror(ctypes.get_errno())}")
@@ -45,12 +49,17 @@ def private_network() -> Iterator[None]:
 
 def issue_certificates(folder: Path) -> None:
     """Writes NAME.pem and NAME.key for ca, n1 and s3, as docs/guides/security.md does."""
+
     def issue(name: str, options: str) -> None:
-        run(*f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -keyout {name}.key -out {name}.pem {options}".split(),
-            cwd=folder)
+        run(
+            *f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -keyout {name}.key -out {name}.pem {options}".split(),
+            cwd=folder,
+        )
 
     issue("ca", "-subj /CN=kahuna-ca -addext keyUsage=critical,keyCertSign,cRLSign")
-    signed = "-CA ca.pem -CAkey ca.key -addext basicConstraints=CA:FALSE -addext subjectAltName=IP:127.0.0.1,DNS:localhost"
+    signed = (
+        "-CA ca.pem -CAkey ca.key -addext basicConstraints=CA:FALSE -addext subjectAltName=IP:127.0.0.1,DNS:localhost"
+    )
     issue("n1", f"-subj /OU=kahuna-node/CN=n1 {signed}")
     issue("s3", f"-subj /CN=s3 {signed}")
 

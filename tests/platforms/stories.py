@@ -1,4 +1,5 @@
 """The uses that every shipped artefact must serve: the README's commands, TLS, and backups to S3 with their restore."""
+
 import base64
 import contextlib
 import http.client
@@ -66,7 +67,9 @@ class Operator:
 
     def fill_and_back_up(self, url: str) -> str:
         """Returns the export. The values do not compress to one part of an upload."""
-        lines = (json.dumps({"key": f"k/{i}", "value": base64.b64encode(os.urandom(48_000)).decode()}) for i in range(200))
+        lines = (
+            json.dumps({"key": f"k/{i}", "value": base64.b64encode(os.urandom(48_000)).decode()}) for i in range(200)
+        )
         self.kahuna("import", "-", "--timeout", "120", feed="\n".join(lines))
         self.kahuna("backup", f"{BUCKET}/by hand+1", AWS_ENDPOINT_URL=url)
         self.kahuna("put", "later", "in the incremental backup")
@@ -75,10 +78,26 @@ class Operator:
 
     def install_keys(self) -> None:
         (self.folder / "backup.key").write_text(secrets.token_hex(32))
-        run("install", "-g", self.installed.gid, "-m", "640", "-Dt", self.installed.root.at(KEYS),
-            "ca.pem", "n1.pem", "n1.key", "backup.key", cwd=self.folder)
-        self.variables |= {"KAHUNA_TLS_CA": f"{KEYS}/ca.pem", "KAHUNA_TLS_CERT": f"{KEYS}/n1.pem", "KAHUNA_TLS_KEY": f"{KEYS}/n1.key",
-                           "KAHUNA_BACKUP_KEY_FILE": f"{KEYS}/backup.key"}
+        run(
+            "install",
+            "-g",
+            self.installed.gid,
+            "-m",
+            "640",
+            "-Dt",
+            self.installed.root.at(KEYS),
+            "ca.pem",
+            "n1.pem",
+            "n1.key",
+            "backup.key",
+            cwd=self.folder,
+        )
+        self.variables |= {
+            "KAHUNA_TLS_CA": f"{KEYS}/ca.pem",
+            "KAHUNA_TLS_CERT": f"{KEYS}/n1.pem",
+            "KAHUNA_TLS_KEY": f"{KEYS}/n1.key",
+            "KAHUNA_BACKUP_KEY_FILE": f"{KEYS}/backup.key",
+        }
 
     def check_trust(self) -> None:
         words = "backup", "check", f"{BUCKET}/by hand+1"
@@ -90,7 +109,9 @@ class Operator:
 
     def check_https(self) -> None:
         context = ssl.create_default_context(cafile=self.folder / "ca.pem")
-        with contextlib.closing(http.client.HTTPSConnection("127.0.0.1", 8081, context=context, timeout=120)) as connection:
+        with contextlib.closing(
+            http.client.HTTPSConnection("127.0.0.1", 8081, context=context, timeout=120)
+        ) as connection:
             connection.request("GET", "/v1/keys/later")
             assert b"in the incremental backup" in connection.getresponse().read()
 

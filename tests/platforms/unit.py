@@ -1,4 +1,5 @@
 """Runs the installed systemd unit without systemd, with its user and its restrictions."""
+
 import re
 import resource
 import shlex
@@ -28,17 +29,24 @@ class Unit(Installation):
 
     def __init__(self, root: Root) -> None:
         super().__init__(root, "/usr")
-        section = root.at("/lib/systemd/system/kahuna.service").read_text().partition("[Service]")[2].partition("\n[")[0]
+        section = (
+            root.at("/lib/systemd/system/kahuna.service").read_text().partition("[Service]")[2].partition("\n[")[0]
+        )
         lines = re.findall(r"(?m)^\w+=.*", section)
         settings = dict(line.split("=", 1) for line in lines if line not in MOUNTS and line not in RESTRICTIONS)
         account = run(*root.command(["getent", "passwd", settings.pop("User")], {})).stdout.split(":")
         self.uid, self.gid = int(account[2]), int(account[3])
-        self.directories = {f"{parent}/{settings.pop(f'{kind}Directory')}": int(settings.pop(f"{kind}DirectoryMode"), 8)
-                            for kind, parent in (("State", "/var/lib"), ("Logs", "/var/log"))}
+        self.directories = {
+            f"{parent}/{settings.pop(f'{kind}Directory')}": int(settings.pop(f"{kind}DirectoryMode"), 8)
+            for kind, parent in (("State", "/var/lib"), ("Logs", "/var/log"))
+        }
         files_max = min(int(settings.pop("LimitNOFILE")), resource.getrlimit(resource.RLIMIT_NOFILE)[1])
-        self.mounts = [*(bind(root.at(path), path) for path in self.directories),
-                       *(step for line, steps in MOUNTS.items() if line in lines for step in steps),
-                       f"umask {settings.pop('UMask')}", f"ulimit -n {files_max}"]
+        self.mounts = [
+            *(bind(root.at(path), path) for path in self.directories),
+            *(step for line, steps in MOUNTS.items() if line in lines for step in steps),
+            f"umask {settings.pop('UMask')}",
+            f"ulimit -n {files_max}",
+        ]
         self.restrictions = [option for line, option in RESTRICTIONS.items() if line in lines]
         self.server_words = shlex.split(settings.pop("ExecStart"))
         assert settings.pop("EnvironmentFile").startswith("-"), "the unit must start without its file of variables"

@@ -11,13 +11,18 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAM = Path(sys.argv.pop(1)).resolve()
 GUIDES = [ROOT / "docs/tutorial.md", *ROOT.glob("docs/guides/*.md")]
-SEARCH_TERMS = "bootstrap, compare-and-swap, disaster, disk space, leader election, mtls, mvcc, point in time, rbac, rolling upgrade, ttl, wal".split(", ")
+SEARCH_TERMS = "bootstrap, compare-and-swap, disaster, disk space, leader election, mtls, mvcc, point in time, rbac, rolling upgrade, ttl, wal".split(
+    ", "
+)
 # The messages, packages and clients of releases name these.
-RELEASED_PAGES = [f"docs/{name}" for name in """
+RELEASED_PAGES = [
+    f"docs/{name}"
+    for name in """
     api.md backup.md command-line.md driver-protocol.md etcd.md history-format.md install.md limits.md locks.md#ephemeral-keys-and-locks
     operations.md#full-disks operations.md#lost-quorum redis.md repair.md#copies-of-a-directory security.md testing-node.md
     testing-transactions.md#typescript transactions.md#large-transactions transactions.md#many-clients-on-one-key upgrades.md watches.md
-""".split()]
+""".split()
+]
 
 
 def git(*words):
@@ -33,7 +38,9 @@ def prose_of(page):
 
 
 def anchors_of(page):
-    return {re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-") for title in re.findall(r"(?m)^#+ (.*)", prose_of(page))}
+    return {
+        re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-") for title in re.findall(r"(?m)^#+ (.*)", prose_of(page))
+    }
 
 
 class Manual(unittest.TestCase):
@@ -71,7 +78,12 @@ class Manual(unittest.TestCase):
         self.assertLess(sum(len(page.read_text().split()) for page in ROOT.glob("docs/**/*.md")), 63_900)
 
     def test_troubleshooting_quotes_real_messages(self):
-        code = "".join(path.read_text() for top in ("kahuna", "net") for kind in ("*.cc", "*.h") for path in (ROOT / top).rglob(kind))
+        code = "".join(
+            path.read_text()
+            for top in ("kahuna", "net")
+            for kind in ("*.cc", "*.h")
+            for path in (ROOT / top).rglob(kind)
+        )
         code = re.sub(r'"\s*\n\s*"|(?<=\s)// .*', "", code)  # joins adjacent literals, and drops comments
         cells = re.findall(r"(?m)^\| (`.*?`) \|", prose_of("docs/guides/troubleshooting.md"))
         self.assertTrue(cells)

@@ -2,6 +2,7 @@
 
 Each program takes a host and the Sentinels' ports, and prints each reply of INCR.
 """
+
 import contextlib
 import itertools
 import re
@@ -41,8 +42,10 @@ def master_of(cluster: Cluster) -> Node:
 def check_failover(cluster: Cluster, ready: Mapping[str, Sequence[object]]) -> None:
     with contextlib.ExitStack() as stack:
         master_of(cluster)
-        clients = [stack.enter_context(Process(*words, "127.0.0.1", *cluster.ports("redis"), name=name))
-                   for name, words in ready.items()]
+        clients = [
+            stack.enter_context(Process(*words, "127.0.0.1", *cluster.ports("redis"), name=name))
+            for name, words in ready.items()
+        ]
         await_progress(clients, "the start")
         for cause, lose, restore in (("a pause", Node.pause, Node.resume), ("kill -9", Node.kill, Node.start)):
             master = master_of(cluster)

@@ -1,4 +1,5 @@
 """redis-py, and its Lock."""
+
 import sys
 import time
 
@@ -97,8 +98,12 @@ def check_lock(client):
 
 def check_errors(client):
     client.set("py:text", "x")
-    for wrong in (lambda: client.incr("py:text"), lambda: client.execute_command("SET", "py:text"),
-                  lambda: client.execute_command("NOSUCH", "a"), lambda: client.eval("return 'a'.x", 0)):
+    for wrong in (
+        lambda: client.incr("py:text"),
+        lambda: client.execute_command("SET", "py:text"),
+        lambda: client.execute_command("NOSUCH", "a"),
+        lambda: client.eval("return 'a'.x", 0),
+    ):
         try:
             wrong()
         except ResponseError:

@@ -8,6 +8,7 @@ missing is left out, and named; tests/runner reports it. With --server, another 
 With --quick, the job queues get 200 jobs in place of 5,000, and lose no node.
 Ends with 77 when no client can be installed.
 """
+
 import argparse
 import os
 import pathlib
@@ -47,6 +48,7 @@ def python(program: str, *requirements: str) -> Prepare:
     def prepare(folder: pathlib.Path) -> Words:
         packages = python_packages(folder, REDIS_PY, *requirements)
         return ["env", f"PYTHONPATH={packages}", sys.executable, HERE / program]
+
     return prepare
 
 
@@ -54,6 +56,7 @@ def node(program):
     def prepare(folder):
         need("node", "npm")
         return ["node", HERE / "node" / program, npm_packages(folder / "node", HERE / "node")]
+
     return prepare
 
 
@@ -61,9 +64,14 @@ def go(package: str = "") -> Prepare:
     def prepare(folder: pathlib.Path) -> Words:
         need("go")
         program = folder / f"go-{package or 'client'}"
-        install(["go", "build", "-buildvcs=false", "-o", program, f"./{package}"], HERE / "go",
-                GOTOOLCHAIN="local", GOFLAGS="-mod=readonly")
+        install(
+            ["go", "build", "-buildvcs=false", "-o", program, f"./{package}"],
+            HERE / "go",
+            GOTOOLCHAIN="local",
+            GOFLAGS="-mod=readonly",
+        )
         return [program]
+
     return prepare
 
 
@@ -86,12 +94,28 @@ def java(program: str) -> Prepare:
         def download() -> None:
             need("mvn")
             shutil.rmtree(jars, ignore_errors=True)
-            install(["mvn", "--quiet", "--batch-mode", "-f", project, "dependency:copy-dependencies", f"-DoutputDirectory={jars}"],
-                    folder, MAVEN_OPTS=f"{os.environ.get('MAVEN_OPTS', '')} {QUICK_JVM}")
+            install(
+                [
+                    "mvn",
+                    "--quiet",
+                    "--batch-mode",
+                    "-f",
+                    project,
+                    "dependency:copy-dependencies",
+                    f"-DoutputDirectory={jars}",
+                ],
+                folder,
+                MAVEN_OPTS=f"{os.environ.get('MAVEN_OPTS', '')} {QUICK_JVM}",
+            )
 
         once(folder / "java", [project], download)
-        once(classes, [project, source], lambda: run("javac", f"-J{QUICK_JVM}", "-cp", f"{jars}/*", "-d", classes, source))
+        once(
+            classes,
+            [project, source],
+            lambda: run("javac", f"-J{QUICK_JVM}", "-cp", f"{jars}/*", "-d", classes, source),
+        )
         return ["java", QUICK_JVM, "-cp", f"{classes}:{jars}/*", program]
+
     return prepare
 
 
@@ -117,16 +141,26 @@ CLIENTS = {
     "Sidekiq": sidekiq,
     "asynq": go("asynq"),
 }
-SENTINEL_CLIENTS = {"Sentinel redis-py": python("python/sentinel_counter.py"), "Sentinel ioredis": node("failover.js"),
-                    "Sentinel go-redis": go("failover"), "Sentinel Jedis": java("Failover"), "Sentinel Predis": predis}
+SENTINEL_CLIENTS = {
+    "Sentinel redis-py": python("python/sentinel_counter.py"),
+    "Sentinel ioredis": node("failover.js"),
+    "Sentinel go-redis": go("failover"),
+    "Sentinel Jedis": java("Failover"),
+    "Sentinel Predis": predis,
+}
 SURVIVORS = "BullMQ", "asynq"
 
 
 def check(name, words, address):
     began = time.monotonic()
     try:
-        done = subprocess.run([*map(str, words), address[0], str(address[1])], timeout=CLIENT_TIMEOUT_S, text=True,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        done = subprocess.run(
+            [*map(str, words), address[0], str(address[1])],
+            timeout=CLIENT_TIMEOUT_S,
+            text=True,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+        )
     except subprocess.TimeoutExpired as late:
         print(f"FAILED   {name}: no end after {CLIENT_TIMEOUT_S} s\n{late.stdout}", flush=True)
         return False
@@ -147,8 +181,12 @@ def check_with_kill(name: str, words: Words, cluster: Cluster) -> bool:
             works = client.wait(CLIENT_TIMEOUT_S) == 0
         except subprocess.TimeoutExpired:
             works = False
-        print(f"works    {name} with kill -9 ({time.monotonic() - began:.1f} s)" if works else
-              f"FAILED   {name} with kill -9\n{client.log()}", flush=True)
+        print(
+            f"works    {name} with kill -9 ({time.monotonic() - began:.1f} s)"
+            if works
+            else f"FAILED   {name} with kill -9\n{client.log()}",
+            flush=True,
+        )
     master.start()
     cluster.await_ready()
     return works
@@ -182,9 +220,13 @@ def main():
         host, _, port = options.server.rpartition(":")
         sys.exit(0 if all([check(name, words, (host, port)) for name, words in ready.items()]) else 1)
     with Cluster(options.program, protocols=["redis"], first_port=options.first_port) as cluster:
-        works = [check(name, words, ("127.0.0.1", cluster.ports("redis")[place % 3]))
-                 for place, (name, words) in enumerate(ready.items())]
-        works += [check_with_kill(name, ready[name], cluster) for name in SURVIVORS if name in ready and not options.quick]
+        works = [
+            check(name, words, ("127.0.0.1", cluster.ports("redis")[place % 3]))
+            for place, (name, words) in enumerate(ready.items())
+        ]
+        works += [
+            check_with_kill(name, ready[name], cluster) for name in SURVIVORS if name in ready and not options.quick
+        ]
         if counters:
             check_failover(cluster, counters)
         sys.exit(0 if all(works) else 1)

@@ -1,4 +1,5 @@
 """Transactions, leases and watches of etcd, in one keyspace."""
+
 import collections
 import contextlib
 import http.client
@@ -65,7 +66,9 @@ class EtcdTransactions(EtcdLoad, Bank):
     def add(self, node: Node, amounts: dict[str, int]) -> None:
         for _ in range(ATTEMPTS_MAX):
             found = dict(zip(amounts, self.snapshot(node, list(amounts))))
-            unchanged = [{"key": key, "target": "MOD", "mod_revision": pair["mod_revision"]} for key, pair in found.items()]
+            unchanged = [
+                {"key": key, "target": "MOD", "mod_revision": pair["mod_revision"]} for key, pair in found.items()
+            ]
             writes = [put(key, str(int(pair["value"]) + amounts[key])) for key, pair in found.items()]
             if call(node, "kv/txn", compare=unchanged, success=writes).get("succeeded"):
                 return
@@ -118,13 +121,18 @@ class EtcdWatches(EtcdLoad):
         return int(self.events[node][-1]["kv"]["mod_revision"]) if self.events[node] else 1
 
     def follow(self, node: Node, revision: int) -> None:
-        watch = self.watches.pop(node, None) or self.cluster.cleanups.enter_context(contextlib.closing(
-            stream(node, "watch", create_request={**ALL, "start_revision": self.position(node) + 1})))
+        watch = self.watches.pop(node, None) or self.cluster.cleanups.enter_context(
+            contextlib.closing(stream(node, "watch", create_request={**ALL, "start_revision": self.position(node) + 1}))
+        )
         while (position := self.position(node)) < revision:
             reply = next(watch)
             assert not reply.get("canceled"), f"the watch at {node.name} has ended: {reply}"
-            shown = [each for each, _ in itertools.groupby(event["kv"]["mod_revision"] for event in reply.get("events", []))]
-            assert shown == [position + 1 + i for i in range(len(shown))], f"the watch at {node.name} shows {shown} after {position}"
+            shown = [
+                each for each, _ in itertools.groupby(event["kv"]["mod_revision"] for event in reply.get("events", []))
+            ]
+            assert shown == [position + 1 + i for i in range(len(shown))], (
+                f"the watch at {node.name} shows {shown} after {position}"
+            )
             self.events[node] += reply.get("events", [])
         self.watches[node] = watch
 
@@ -140,7 +148,11 @@ class EtcdWatches(EtcdLoad):
             self.follow(each, final["header"]["revision"])
         events = self.events[node]
         assert all(other == events for other in self.events.values()), "the watches of the nodes differ"
-        puts = [(event["kv"]["mod_revision"], int(event["kv"]["value"])) for event in events if event["kv"]["key"] == "watched"]
+        puts = [
+            (event["kv"]["mod_revision"], int(event["kv"]["value"]))
+            for event in events
+            if event["kv"]["key"] == "watched"
+        ]
         self.check_applied_once(ticket for _, ticket in puts)
         assert self.puts.items() <= set(puts), f"the puts were {self.puts}, but the watch shows {puts}"
         latest = {event["kv"]["key"]: event for event in events}

@@ -1,4 +1,5 @@
 """The base of the loads: clients that repeat a step, and the checks of what the steps have left."""
+
 import abc
 import collections
 import contextlib
@@ -56,9 +57,11 @@ class Load(abc.ABC):
     def check_applied_once(self, tickets: Iterable[int]) -> None:
         """`tickets` has one element for each write that took effect."""
         counts = collections.Counter(tickets)
-        wrong = {"lost": self.acknowledged - set(counts),
-                 "doubled": {ticket for ticket, count in counts.items() if count > 1},
-                 "refused but applied": set(counts) - self.acknowledged - self.unknown}
+        wrong = {
+            "lost": self.acknowledged - set(counts),
+            "doubled": {ticket for ticket, count in counts.items() if count > 1},
+            "refused but applied": set(counts) - self.acknowledged - self.unknown,
+        }
         assert not any(wrong.values()), f"{self.name}: {wrong}"
 
     @contextlib.contextmanager

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """loads_test.py KAHUNA: the check of each load accepts a correct state, and rejects it after a stray write."""
+
 import pathlib
 import sys
 import unittest
@@ -32,8 +33,13 @@ class Checks(unittest.TestCase):
         self.assertRaisesRegex(AssertionError, reason, load.check, self.node)
 
     def test_partial_unsent_and_doubled_transfers(self):
-        for kind in (native_loads.Transactions, native_loads.Scripts, redis_loads.RedisMulti, redis_loads.RedisScripts,
-                     etcd_loads.EtcdTransactions):
+        for kind in (
+            native_loads.Transactions,
+            native_loads.Scripts,
+            redis_loads.RedisMulti,
+            redis_loads.RedisScripts,
+            etcd_loads.EtcdTransactions,
+        ):
             with self.subTest(kind.__name__):
                 bank = self.after_four_steps(kind)
                 bank.add(self.node, {bank.accounts[0]: 1})

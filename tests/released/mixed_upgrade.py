@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """mixed_upgrade.py KAHUNA RELEASE LEVEL [--go-back]: upgrades a cluster node by node under each load that the release serves."""
+
 import argparse
 import contextlib
 import pathlib
@@ -18,8 +19,18 @@ from released.native_loads import Scripts, Transactions
 from released.programs import released_program
 from released.redis_loads import RedisCounter, RedisLists, RedisMulti, RedisScripts, RedisStream
 
-LOADS: list[type[Load]] = [Transactions, Scripts, RedisCounter, RedisMulti, RedisScripts, RedisLists, RedisStream,
-                           EtcdTransactions, EtcdLeases, EtcdWatches]
+LOADS: list[type[Load]] = [
+    Transactions,
+    Scripts,
+    RedisCounter,
+    RedisMulti,
+    RedisScripts,
+    RedisLists,
+    RedisStream,
+    EtcdTransactions,
+    EtcdLeases,
+    EtcdWatches,
+]
 SKIPPED = 77
 
 
@@ -40,7 +51,9 @@ class Upgrade:
 
     def levels(self) -> set[int]:
         # 0.2.0 reports none.
-        return {each["status"].get("level", self.old_level) for each in self.cluster.json("status", "--timeout", TIMEOUT_S)}
+        return {
+            each["status"].get("level", self.old_level) for each in self.cluster.json("status", "--timeout", TIMEOUT_S)
+        }
 
     def wake(self) -> None:
         for load in self.loads:
@@ -65,8 +78,10 @@ class Upgrade:
             raise
 
     def lead(self, node: Node, partition: int) -> None:
-        until(f"{node.name} leads partition {partition}",
-              lambda: self.cluster.run("move-leader", partition, node.name, check=False).returncode == 0)
+        until(
+            f"{node.name} leads partition {partition}",
+            lambda: self.cluster.run("move-leader", partition, node.name, check=False).returncode == 0,
+        )
 
     def replace(self, node: Node, program: pathlib.Path | str, stop: signal.Signals = signal.SIGTERM) -> None:
         self.wake()  # the signal meets requests in flight

@@ -1,4 +1,5 @@
 """Transactions and scripts of the Python client."""
+
 from collections.abc import Sequence
 
 from harness import TIMEOUT_S, Cluster, Node
@@ -18,8 +19,10 @@ class NativeBank(Bank):
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
         addresses = cluster.addresses()
-        self.clients = {node: cluster.cleanups.enter_context(kahuna.Client(addresses[i:] + addresses[:i], timeout=TIMEOUT_S))
-                        for i, node in enumerate(cluster.nodes)}
+        self.clients = {
+            node: cluster.cleanups.enter_context(kahuna.Client(addresses[i:] + addresses[:i], timeout=TIMEOUT_S))
+            for i, node in enumerate(cluster.nodes)
+        }
 
     def is_refusal(self, outage: Exception) -> bool:
         return not isinstance(outage, kahuna.UnknownOutcome)

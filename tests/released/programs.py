@@ -1,4 +1,5 @@
 """Finds the programs of earlier releases."""
+
 import os
 import pathlib
 
@@ -12,5 +13,7 @@ def released_program(name: str, scratch: pathlib.Path) -> pathlib.Path | None:
     if not program.exists() and (packed := program.with_suffix(".zst")).exists():
         run("zstd", "-dq", packed, "-o", program := scratch / name)
         program.chmod(0o700)
-    assert program.exists() or not os.getenv("KAHUNA_RELEASED"), f"KAHUNA_RELEASED is set, but {program}[.zst] is missing"
+    assert program.exists() or not os.getenv("KAHUNA_RELEASED"), (
+        f"KAHUNA_RELEASED is set, but {program}[.zst] is missing"
+    )
     return program if program.exists() else None

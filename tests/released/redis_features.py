@@ -29,7 +29,9 @@ class BesideAnOlderNode(unittest.TestCase):
         old("HSET", "paged", "a", 1, *range(1000))
         old("SET", "text", text := "x" * 100_000)
 
-        self.assertRaisesRegex(ErrorReply, "does not know the expiry of fields", new, "HEXPIRE", "small", 1000, "FIELDS", 1, "a")
+        self.assertRaisesRegex(
+            ErrorReply, "does not know the expiry of fields", new, "HEXPIRE", "small", 1000, "FIELDS", 1, "a"
+        )
         _, port = self.enterContext(redis_server())
         self.assertIn("level 12", cluster.run("import", "--follow", f"redis://127.0.0.1:{port}", check=False).stderr)
         new("APPEND", "text", "a")

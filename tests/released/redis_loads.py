@@ -1,4 +1,5 @@
 """Counters, transactions, scripts, lists and streams of Redis."""
+
 import collections
 from collections.abc import Sequence
 from typing import Any
@@ -64,7 +65,9 @@ class RedisScripts(RedisBank):
 
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
-        self.hash = call(cluster.nodes[0], "SCRIPT", "LOAD", "for i, key in ipairs(KEYS) do redis.call('INCRBY', key, ARGV[i]) end")
+        self.hash = call(
+            cluster.nodes[0], "SCRIPT", "LOAD", "for i, key in ipairs(KEYS) do redis.call('INCRBY', key, ARGV[i]) end"
+        )
 
     def add(self, node: Node, amounts: dict[str, int]) -> None:
         call(node, "EVALSHA", self.hash, len(amounts), *amounts, *amounts.values())
@@ -93,10 +96,14 @@ class RedisLists(RedisLoad):
         with Client(node.ports["redis"]) as client:
             done, waiting = ([int(job) for job in client("LRANGE", key, 0, -1)] for key in ("done", "waiting"))
         self.check_applied_once(done + waiting)
-        assert collections.Counter(self.moved) <= collections.Counter(done), f"LMOVE returned {self.moved}, but moved {done}"
+        assert collections.Counter(self.moved) <= collections.Counter(done), (
+            f"LMOVE returned {self.moved}, but moved {done}"
+        )
         assert len(done) <= len(self.moves_sent), f"{len(self.moves_sent)} calls of LMOVE moved {len(done)} jobs"
         for pushed in self.pushed.values():
-            assert [job for job in done + waiting if job in pushed] == pushed, f"{done + waiting} lacks the order {pushed}"
+            assert [job for job in done + waiting if job in pushed] == pushed, (
+                f"{done + waiting} lacks the order {pushed}"
+            )
 
 
 class RedisStream(RedisLoad):
@@ -115,7 +122,9 @@ class RedisStream(RedisLoad):
     def step(self, node: Node, ticket: int) -> None:
         with self.recording(ticket):
             self.added[call(node, "XADD", "events", "*", "ticket", padded(ticket))] = ticket
-        [[_, [[entry, _]]]] = call(node, "XREADGROUP", "GROUP", "workers", node.name, "COUNT", 1, "STREAMS", "events", ">")
+        [[_, [[entry, _]]]] = call(
+            node, "XREADGROUP", "GROUP", "workers", node.name, "COUNT", 1, "STREAMS", "events", ">"
+        )
         self.delivered.append(entry)
         if ticket % 2:
             self.acks_sent.add(entry)

@@ -36,7 +36,9 @@ class Clients:
 
     def verb(self, *words: object) -> str:
         flags = [*(["--tls-ca=trusted.pem"] if self.has_tls else []), *(["--token-file=token"] if self.token else [])]
-        return str(run(PROGRAM, *words, "--endpoints", ",".join(self.cluster.addresses()[:3]), "--timeout=15", *flags).stdout)
+        return str(
+            run(PROGRAM, *words, "--endpoints", ",".join(self.cluster.addresses()[:3]), "--timeout=15", *flags).stdout
+        )
 
     def context(self) -> ssl.SSLContext | None:
         return ssl.create_default_context(cafile="trusted.pem") if self.has_tls else None
@@ -132,8 +134,13 @@ class Operator:
         def change(files: Callable[[], None]) -> None:
             seen = [node.log().count("event=tls-reloaded port=native") for node in self.cluster.nodes]
             files()
-            until("all nodes have reloaded", lambda: all(
-                node.log().count("event=tls-reloaded port=native") > count for node, count in zip(self.cluster.nodes, seen)))
+            until(
+                "all nodes have reloaded",
+                lambda: all(
+                    node.log().count("event=tls-reloaded port=native") > count
+                    for node, count in zip(self.cluster.nodes, seen)
+                ),
+            )
             self.clients.stage("the nodes have new files")
 
         def reissue() -> None:
@@ -143,13 +150,21 @@ class Operator:
         issue("new-ca", "/CN=new-ca", None)
         change(lambda: write("trusted.pem", read("ca.pem") + read("new-ca.pem")))
         change(reissue)
-        until("all ports have the new certificates", lambda: all(
-            f"event=tls-reloaded port={port}" in node.log().rpartition("port=native")[2] for node in self.cluster.nodes for port in ("redis", "etcd")))
+        until(
+            "all ports have the new certificates",
+            lambda: all(
+                f"event=tls-reloaded port={port}" in node.log().rpartition("port=native")[2]
+                for node in self.cluster.nodes
+                for port in ("redis", "etcd")
+            ),
+        )
         change(lambda: write("trusted.pem", read("new-ca.pem")))
 
     def await_state(self, name: str, state: str) -> None:
-        until(f"{name} is in the state {state}",
-              lambda: [each["state"] for each in self.cluster.json("members", "list") if each["name"] == name] == [state])
+        until(
+            f"{name} is in the state {state}",
+            lambda: [each["state"] for each in self.cluster.json("members", "list") if each["name"] == name] == [state],
+        )
 
     def grow_and_shrink(self) -> None:
         for node in self.cluster.add(), self.cluster.add():
@@ -171,8 +186,13 @@ def main() -> int:
         if not old or run("env", old, "version", check=False).returncode != 0:
             print("the released program is missing or does not start here: ./dev released c04ad0b builds it")
             return SKIPPED
-        with (Cluster(old, protocols=["redis", "etcd"], flags=["--partitions", 4], client_flags=["--timeout=30"]) as cluster,
-              contextlib.chdir(cluster.directory), ThreadPoolExecutor(3) as pool):
+        with (
+            Cluster(
+                old, protocols=["redis", "etcd"], flags=["--partitions", 4], client_flags=["--timeout=30"]
+            ) as cluster,
+            contextlib.chdir(cluster.directory),
+            ThreadPoolExecutor(3) as pool,
+        ):
             cluster.program = PROGRAM
             until("the keyspace serves", Caller(cluster.addresses("etcd")).serves)
             clients = Clients(cluster)

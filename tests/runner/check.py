@@ -2,6 +2,7 @@
 
 The change is the difference to the files with which the last check passed, so a commit hides nothing. The first check begins at HEAD.
 """
+
 import json
 import random
 import subprocess
@@ -21,23 +22,37 @@ EXIT_UNKNOWN = 3  # of `kahuna sim`: a seed has violated nothing, and shown noth
 
 
 def print_list(title: str, names: Iterable[str]) -> None:
-    print(textwrap.fill(f"{title}: {' '.join(sorted(names)) or 'none'}", 120, subsequent_indent="  ", break_on_hyphens=False,
-                        break_long_words=False, max_lines=12))
+    print(
+        textwrap.fill(
+            f"{title}: {' '.join(sorted(names)) or 'none'}",
+            120,
+            subsequent_indent="  ",
+            break_on_hyphens=False,
+            break_long_words=False,
+            max_lines=12,
+        )
+    )
 
 
 def fresh_seeds_pass(build: Path) -> bool:
     first = random.randrange(10**12, 10**15)
     seeds = f"{first}..{first + SEEDS - 1}"
     print(f"\nkahuna sim --seeds {seeds}")
-    done = subprocess.run([build / "bin/kahuna", "sim", "--seeds", seeds], stdout=subprocess.PIPE, text=True, errors="replace")
+    done = subprocess.run(
+        [build / "bin/kahuna", "sim", "--seeds", seeds], stdout=subprocess.PIPE, text=True, errors="replace"
+    )
     lines = [line for line in done.stdout.splitlines() if not line.startswith(("fault ", "workload "))]
     print("\n".join(lines))
     # About one seed in 150 is unknown. Several mean that the cluster does no work.
-    return done.returncode == 0 or (done.returncode == EXIT_UNKNOWN and sum(line.startswith("UNKNOWN seed=") for line in lines) <= 2)
+    return done.returncode == 0 or (
+        done.returncode == EXIT_UNKNOWN and sum(line.startswith("UNKNOWN seed=") for line in lines) <= 2
+    )
 
 
 def programs_of(build: Path) -> list[str]:
-    rows = (line.rpartition(": ") for line in project.output_of("ninja", "-C", build, "-t", "targets", "all").splitlines())
+    rows = (
+        line.rpartition(": ") for line in project.output_of("ninja", "-C", build, "-t", "targets", "all").splitlines()
+    )
     return [target for target, _, rule in rows if "_EXECUTABLE_LINKER" in rule]
 
 
@@ -56,7 +71,10 @@ def run_check(phases: Phases, *, since: str | None, with_slow: bool, only_lists:
         programs = [program for program in programs_of(build) if changed & reach.sources(program)]
     print_list("Changed files", changed)
     print_list("Suites to run", (suite.name for suite in chosen))
-    print_list("Labels with slow suites that are left to `./dev test` or --slow", {suite.labels[0] for suite in reached if suite not in chosen})
+    print_list(
+        "Labels with slow suites that are left to `./dev test` or --slow",
+        {suite.labels[0] for suite in reached if suite not in chosen},
+    )
     if only_lists:
         return []
 

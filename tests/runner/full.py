@@ -3,6 +3,7 @@
 build/passed.txt has a line for each step that has passed, with the fingerprint of its inputs. A later run leaves out those steps. So it
 goes on after an interruption, and after a change it repeats the steps that the change reaches.
 """
+
 import functools
 import itertools
 import os
@@ -79,8 +80,11 @@ class Run:
         def batch_of(test: Test) -> str:
             return "" if test.suite.is_program else test.suite.labels[0]
 
-        due = [test for test in find_tests(build, selection.among(suites), Phases())
-               if selection.has_name(test.name) and self.is_due(line(test))]
+        due = [
+            test
+            for test in find_tests(build, selection.among(suites), Phases())
+            if selection.has_name(test.name) and self.is_due(line(test))
+        ]
         install_for(due, Phases())
         for _, grouped in itertools.groupby(sorted(due, key=batch_of), batch_of):
             batch = list(grouped)
@@ -108,7 +112,14 @@ def long_scenarios(run: Run) -> None:
 def fuzzers(run: Run) -> None:
     for source in sorted(project.ROOT.glob("fuzz/*_fuzz.cc")):
         name = source.stem.removesuffix("_fuzz")
-        run.step(source.stem, run.reach.sources(source.stem) | run.files(f"fuzz/corpus/{name}"), "./dev", "fuzz", str(FUZZ_SECONDS), name)
+        run.step(
+            source.stem,
+            run.reach.sources(source.stem) | run.files(f"fuzz/corpus/{name}"),
+            "./dev",
+            "fuzz",
+            str(FUZZ_SECONDS),
+            name,
+        )
 
 
 def clients(run: Run) -> None:
@@ -124,8 +135,14 @@ def packages(run: Run) -> None:
     if "package" not in run.failed:
         project.install(["debootstrap", "debian-archive-keyring", "python3-yaml", "curl", "iproute2", "procps"])
         code = {path for path in run.contents if not path.endswith(".md")}
-        shipped = [(name, {"README.md", "tests/operations/seaweed.py"}) for name in ("image", "archive", "wheel", "deb")]
-        for name, more in *shipped, ("debian13", code), ("aarch64", {path for path in code if path.endswith((".cc", ".h"))}):
+        shipped = [
+            (name, {"README.md", "tests/operations/seaweed.py"}) for name in ("image", "archive", "wheel", "deb")
+        ]
+        for name, more in (
+            *shipped,
+            ("debian13", code),
+            ("aarch64", {path for path in code if path.endswith((".cc", ".h"))}),
+        ):
             run.step(f"platforms {name}", inputs | more, "tests/platforms/run.py", name)
 
 

@@ -1,4 +1,5 @@
 """The checkout, its builds, and the content of its files."""
+
 import hashlib
 import json
 import os

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Tests the runner on a tiny project with the real CMake, Ninja, ctest and git. Its `./dev` and its apt only record their calls."""
+
 import os
 import re
 import shutil
@@ -61,18 +62,31 @@ class Project(unittest.TestCase):
             print(text, file=file)
 
     def commit(self) -> None:
-        subprocess.run("git init -q && git add -A && git -c user.name=a -c user.email=a@b commit -qm a", shell=True, cwd=self.root,
-                       check=True, env=os.environ | {"GIT_CONFIG_GLOBAL": os.devnull})
+        subprocess.run(
+            "git init -q && git add -A && git -c user.name=a -c user.email=a@b commit -qm a",
+            shell=True,
+            cwd=self.root,
+            check=True,
+            env=os.environ | {"GIT_CONFIG_GLOBAL": os.devnull},
+        )
 
     def add(self, name: str, script: str, options: str = "", properties: str = "COST 0") -> None:
         self.append(f"tests/more/{name}", script)
-        self.append("tests/CMakeLists.txt", f"kahuna_command_test({name} COMMAND sh more/{name} LABELS more {options})\n"
-                                            f"set_tests_properties({name} PROPERTIES {properties})")
+        self.append(
+            "tests/CMakeLists.txt",
+            f"kahuna_command_test({name} COMMAND sh more/{name} LABELS more {options})\n"
+            f"set_tests_properties({name} PROPERTIES {properties})",
+        )
 
     def dev(self, *words: str, status: int = 0) -> set[str]:
         """Returns the tests that have run."""
-        done = subprocess.run([sys.executable, "-B", self.root / "tests/runner/run", *words], text=True, start_new_session=True,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        done = subprocess.run(
+            [sys.executable, "-B", self.root / "tests/runner/run", *words],
+            text=True,
+            start_new_session=True,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+        )
         self.output = done.stdout
         self.assertNotIn("Traceback", self.output)
         self.assertEqual(done.returncode, status, self.output)
@@ -112,8 +126,11 @@ class Selections(Project):
     def test_each_kind_of_skip_is_listed_and_fails_only_a_strict_run(self) -> None:
         self.add("a", "echo starting; echo no browser; exit 77")
         self.add("b", "exit 77")
-        self.add("c", r"printf 'a_test.cc:7: Skipped\nneeds root\n[  SKIPPED ] A.B (0 ms)\n[  PASSED  ] 0 tests.\n'",
-                 properties="SKIP_REGULAR_EXPRESSION SKIPPED")
+        self.add(
+            "c",
+            r"printf 'a_test.cc:7: Skipped\nneeds root\n[  SKIPPED ] A.B (0 ms)\n[  PASSED  ] 0 tests.\n'",
+            properties="SKIP_REGULAR_EXPRESSION SKIPPED",
+        )
         self.add("d", "true", properties="DISABLED ON")
         self.add("e", r"seq 100000; printf '\0\377\033\n'; echo 'left out Jedis: mvn: no network'")
         self.add("f", UNITTEST % 'test_a, test_b = lambda self: self.skipTest("x"), lambda self: None')
@@ -127,10 +144,22 @@ class Selections(Project):
         self.add("whole", "echo '# skipped 0'")
         self.dev("test", "-L", "more")
         self.assertIn("\n  etcd_clients: ./dev etcd-clients\n", self.output)
-        self.assertEqual(re.findall("UNEXPECTED (.*)", self.output), [
-            "a: no browser", "b: it gives no reason", "c: needs root", "d: it is disabled", "e/Jedis: mvn: no network",
-            "f: Python's unittest skipped 1 of its tests", "g, h: it ran no test", "i: Node.js skipped 2 of its tests",
-            "j: GoogleTest skipped 2 of its tests", "k: ./dev etcd-clients", "planted_bugs: no tool"])
+        self.assertEqual(
+            re.findall("UNEXPECTED (.*)", self.output),
+            [
+                "a: no browser",
+                "b: it gives no reason",
+                "c: needs root",
+                "d: it is disabled",
+                "e/Jedis: mvn: no network",
+                "f: Python's unittest skipped 1 of its tests",
+                "g, h: it ran no test",
+                "i: Node.js skipped 2 of its tests",
+                "j: GoogleTest skipped 2 of its tests",
+                "k: ./dev etcd-clients",
+                "planted_bugs: no tool",
+            ],
+        )
         self.dev("test", "-L", "more", "--strict", status=1)
         self.assertCountEqual(self.output.rpartition("FAILED:")[2].split(), [*"abcdefghijk", "planted_bugs"])
 
@@ -138,8 +167,13 @@ class Selections(Project):
 class Checks(Project):
     def test_a_change_selects_the_suites_that_it_reaches(self) -> None:
         self.assertEqual(self.dev("check"), set())
-        for path, tests in (("log/status.h", UNITS), ("server/main.cc", {"slow"}), ("tests/logs/steps.py", {"slow"}),
-                            ("tests/logs/new data.txt", {"slow", "other"}), ("tests/logs/README.md", set())):
+        for path, tests in (
+            ("log/status.h", UNITS),
+            ("server/main.cc", {"slow"}),
+            ("tests/logs/steps.py", {"slow"}),
+            ("tests/logs/new data.txt", {"slow", "other"}),
+            ("tests/logs/README.md", set()),
+        ):
             self.append(path)
             self.commit()
             self.assertEqual(self.dev("check"), tests, path)

@@ -1,4 +1,5 @@
 """`./dev test`: installs, builds and runs a selection of tests."""
+
 import re
 from collections.abc import Sequence
 from pathlib import Path
@@ -28,7 +29,10 @@ def print_failures(results: list[Result]) -> None:
     """Repeats the start of each failure: ctest has printed it thousands of lines earlier."""
     for result in [result for result in results if result.status == "failed"][:FAILURES_SHOWN]:
         lines = result.output.splitlines()
-        first = next((place for place, line in enumerate(lines) if re.search(r"^(FAIL|Traceback|not ok)|: Failure$", line)), -LINES_SHOWN)
+        first = next(
+            (place for place, line in enumerate(lines) if re.search(r"^(FAIL|Traceback|not ok)|: Failure$", line)),
+            -LINES_SHOWN,
+        )
         print("\n  ".join([f"\nFrom the output of {result.test.name}:", *lines[first:][:LINES_SHOWN]]))
 
 
@@ -40,8 +44,16 @@ def report(results: list[Result], is_strict: bool) -> list[str]:
     return [result.test.name for result in results if not passes(result, is_strict)]
 
 
-def run_selected(preset: str, selection: Selection, phases: Phases, *, is_strict: bool, only_lists: bool, junit: Path | None,
-                 arguments: Sequence[str]) -> list[str]:
+def run_selected(
+    preset: str,
+    selection: Selection,
+    phases: Phases,
+    *,
+    is_strict: bool,
+    only_lists: bool,
+    junit: Path | None,
+    arguments: Sequence[str],
+) -> list[str]:
     with phases.measure("configure"):
         build = project.configure(preset)
     suites = read_suites(build)

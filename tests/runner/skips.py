@@ -2,6 +2,7 @@
 
 A test skips itself with GTEST_SKIP or the exit status 77. A test that leaves out a part prints `left out PART: REASON`.
 """
+
 import collections
 import fnmatch
 import re
@@ -45,7 +46,11 @@ def skips_in(result: Result) -> Iterator[Skip]:
     elif result.status == "passed":
         for pattern, reason in PARTS:
             for line in re.finditer(pattern, result.output, re.MULTILINE):
-                yield Skip(name, reason.format_map(line.groupdict())) if reason else Skip(f"{name}/{line['part']}", line["reason"])
+                yield (
+                    Skip(name, reason.format_map(line.groupdict()))
+                    if reason
+                    else Skip(f"{name}/{line['part']}", line["reason"])
+                )
 
 
 def is_expected(skip: Skip) -> bool:
@@ -68,4 +73,6 @@ def print_skips(results: list[Result], is_strict: bool) -> None:
         more = f" and {len(names) - NAMES_SHOWN} more" if len(names) > NAMES_SHOWN and not is_unexpected else ""
         print(f"  {'UNEXPECTED ' * is_unexpected}{', '.join(names[:NAMES_SHOWN] if more else names)}{more}: {reason}")
     if is_strict and unexpected:
-        print(f"Failed: {len(unexpected)} unexpected. Install what is missing, or list the skip in tests/runner/{EXPECTED.name}.")
+        print(
+            f"Failed: {len(unexpected)} unexpected. Install what is missing, or list the skip in tests/runner/{EXPECTED.name}."
+        )

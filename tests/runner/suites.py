@@ -1,4 +1,5 @@
 """The suites that cmake/suites.cmake lists, and the selection among them."""
+
 import json
 import re
 from collections.abc import Sequence
@@ -30,6 +31,7 @@ def read_suites(build: Path) -> list[Suite]:
 @dataclass
 class Selection:
     """Regular expressions, as ctest's -L, -LE, -R and -E. A whole label matches only itself: `client` does not select `clients`."""
+
     labels: Sequence[str] = ()
     excluded_labels: Sequence[str] = ()
     name: str = ""

@@ -1,4 +1,5 @@
 """Wall and processor time by phase, by label and by test."""
+
 import collections
 import contextlib
 import os

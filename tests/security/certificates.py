@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """certificates.py KAHUNA: wrong certificates and settings are refused with the cause, and right ones are replaced under load."""
+
 import http.client
 import json
 import pathlib
@@ -28,7 +29,9 @@ class Certificates(Secured):
         issue("foreign", "/CN=foreign", None)
         issue("false", "/CN=root", "foreign")
         self.assertIn("unknown ca", self.kahuna("false", "status").stdout)
-        until("the refusal is audited", lambda: re.search("action=bad-tls .*certificate is not accepted", read("audit")))
+        until(
+            "the refusal is audited", lambda: re.search("action=bad-tls .*certificate is not accepted", read("audit"))
+        )
         self.assertIn("certificate is not accepted", self.kahuna("root", "status", KAHUNA_TLS_CA="foreign.pem").stdout)
         self.assertIn("but TLS fails", self.kahuna("false", "get", "a", timeout_s=3).stderr)
         by_name = self.native[0].replace("127.0.0.1", "localhost")
@@ -36,12 +39,15 @@ class Certificates(Secured):
 
     def test_wrong_settings_stop_the_server(self):
         node = self.separate_node("wrong")
-        for words, text in [("--tls-cert n1.pem --tls-key n1.key --tls-ca ca.pem", "and CN=wrong"),
-                            ("--tls-cert n1.pem --tls-key n2.key --tls-ca ca.pem", "another certificate"),
-                            ("--tls-cert n1.key --tls-key n1.key --tls-ca ca.pem", "PEM format"),
-                            ("--tls-cert n1.pem --tls-key n1.key --tls-ca missing", "missing"),
-                            ("--tls-cert n1.pem --tls-key n1.key", "all three"), ("--without-tls native", "one of http"),
-                            ("--root-password-file password --join wait", "users need --tls-cert")]:
+        for words, text in [
+            ("--tls-cert n1.pem --tls-key n1.key --tls-ca ca.pem", "and CN=wrong"),
+            ("--tls-cert n1.pem --tls-key n2.key --tls-ca ca.pem", "another certificate"),
+            ("--tls-cert n1.key --tls-key n1.key --tls-ca ca.pem", "PEM format"),
+            ("--tls-cert n1.pem --tls-key n1.key --tls-ca missing", "missing"),
+            ("--tls-cert n1.pem --tls-key n1.key", "all three"),
+            ("--without-tls native", "one of http"),
+            ("--root-password-file password --join wait", "users need --tls-cert"),
+        ]:
             self.assertEqual(node.start(*words.split()).wait(), 2)
             self.assertIn(text, node.log())
 
@@ -55,8 +61,14 @@ class Certificates(Secured):
         issue("lone", "/OU=kahuna-node/CN=lone")
         issue("site", "/CN=site")
         node = self.separate_node("lone", "http", "redis")
-        node.start(*certificate_of("lone"), "--tls-ca=ca.pem", "--http-tls-cert=site.pem", "--http-tls-key=site.key",
-                   "--without-tls=redis", "--root-password-file=password").await_log("event=serving")
+        node.start(
+            *certificate_of("lone"),
+            "--tls-ca=ca.pem",
+            "--http-tls-cert=site.pem",
+            "--http-tls-key=site.key",
+            "--without-tls=redis",
+            "--root-password-file=password",
+        ).await_log("event=serving")
         self.assertEqual(ssl.get_server_certificate(("127.0.0.1", node.ports["http"])), read("site.pem"))
         with Client(node.ports["redis"]) as client:
             self.assertEqual(client.record("AUTH", "root", PASSWORD), "+OK")
@@ -65,7 +77,9 @@ class Certificates(Secured):
         self.add_user("ada", "read", "app/")
         self.assertEqual(self.cluster.nodes[2].stop(), 0)
         self.cluster.nodes[2].start().await_log("event=serving")
-        self.assertEqual([self.open(user, "GET", "/v1/keys/app/k", node=2).status for user in ("ada", None)], [404, 401])
+        self.assertEqual(
+            [self.open(user, "GET", "/v1/keys/app/k", node=2).status for user in ("ada", None)], [404, 401]
+        )
         as_root = "--user=root", "--password-file=password"
         status = self.kahuna(None, "status", *as_root)
         self.assertEqual(status.returncode, 6)
@@ -76,7 +90,10 @@ class Certificates(Secured):
     def test_doctor_names_a_certificate_with_a_wrong_address(self):
         for host, is_wrong in ("127.0.0.9", True), ("127.0.0.1", False):
             issue("n1", "/OU=kahuna-node/CN=n1", hosts=f"IP:{host}")
-            until("the node has it", lambda: ssl.get_server_certificate(tuple(self.native[1].split(":"))) == read("n1.pem"))
+            until(
+                "the node has it",
+                lambda: ssl.get_server_certificate(tuple(self.native[1].split(":"))) == read("n1.pem"),
+            )
             report = self.kahuna("root", "doctor", "cluster", KAHUNA_ENDPOINTS=self.native[0]).stdout
             self.assertEqual(bool(re.search("n1: .*IP address mismatch", report)), is_wrong, report)
 
@@ -97,21 +114,31 @@ class Certificates(Secured):
             self.addCleanup(connection.close)
             connection.request("GET", "/metrics")
             name = 'kahuna_certificate_expiry_timestamp_seconds{port="http",kind="%s"} ' % kind
-            return round((int(connection.getresponse().read().decode().split(name)[1].split()[0]) - time.time()) / 86400)
+            return round(
+                (int(connection.getresponse().read().decode().split(name)[1].split()[0]) - time.time()) / 86400
+            )
 
         def renew(ca, days):
             issue("solo", "/OU=kahuna-node/CN=solo", ca, days=days)
-            until("both ports have it", lambda: all(
-                ssl.get_server_certificate(tuple(port.split(":"))) == read("solo.pem") for port in (native, web)))
+            until(
+                "both ports have it",
+                lambda: all(
+                    ssl.get_server_certificate(tuple(port.split(":"))) == read("solo.pem") for port in (native, web)
+                ),
+            )
 
         issue("solo", "/OU=kahuna-node/CN=solo", "lasting-ca", days=90)
         node.start("--tls-ca", "bundle.pem", *certificate_of("solo")).await_log("event=serving")
         self.assertEqual((warnings(), days_left("own"), days_left("issuer")), ([], 90, 400000))
         self.assertNotIn("certificate-expires", read("solo.log"))
         renew("lasting-ca", 3)
-        self.assertRegex("|".join(warnings()), r"^the certificate of solo \(http, native\) expires at \S+Z, in [23] days$")
+        self.assertRegex(
+            "|".join(warnings()), r"^the certificate of solo \(http, native\) expires at \S+Z, in [23] days$"
+        )
         self.assertEqual(days_left("own"), 3)
-        self.assertIn('event=certificate-expires port=native text="the certificate of solo.pem expires', read("solo.log"))
+        self.assertIn(
+            'event=certificate-expires port=native text="the certificate of solo.pem expires', read("solo.log")
+        )
         renew("ending-ca", 90)
         self.assertRegex("|".join(warnings()), r"^the certificate of the CA of solo .*, in 4 days$")
         self.assertEqual((days_left("own"), days_left("issuer")), (90, 5))
@@ -121,15 +148,28 @@ class Certificates(Secured):
         issue("ca2", "/CN=ca2", None)
         write("both.pem", read("ca.pem") + read("ca2.pem"))
         protocols = {"native": self.native, "http": self.web, "grpc": self.web, "redis": self.resp}
-        loads = [self.launch(None, *f"""bench --json --workload put --duration 600 --warmup 0 --connections 6 --rate 200
+        loads = [
+            self.launch(
+                None,
+                *f"""bench --json --workload put --duration 600 --warmup 0 --connections 6 --rate 200
                              --protocol {protocol} --prefix load-{protocol} --endpoints {",".join(ports)} --user root
-                             --password-file password --tls-ca both.pem""".split()) for protocol, ports in protocols.items()]
+                             --password-file password --tls-ca both.pem""".split(),
+            )
+            for protocol, ports in protocols.items()
+        ]
         for load in loads:
             self.addCleanup(load.kill)
-        until("all loads run", lambda: all(len(self.root("list", f"load-{protocol}").split()) > 20 for protocol in protocols))
+        until(
+            "all loads run",
+            lambda: all(len(self.root("list", f"load-{protocol}").split()) > 20 for protocol in protocols),
+        )
 
         def presents_its_file(node):
-            return all(ssl.get_server_certificate(tuple(ports[node].split(":"))) == read(f"n{node}.pem") for ports in protocols.values())
+            return all(
+                ssl.get_server_certificate(tuple(ports[node].split(":"))) == read(f"n{node}.pem")
+                for ports in protocols.values()
+            )
+
         write("n0.key", "half a file")
         until("the node complains", lambda: "event=tls-not-reloaded" in read("n0.log"))
         self.assertTrue(presents_its_file(0))

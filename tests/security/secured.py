@@ -1,4 +1,5 @@
 """A cluster with TLS and users, and its clients. The first argument of a test is the program."""
+
 import base64
 import http.client
 import json
@@ -21,12 +22,44 @@ FLAGS = ["--partitions", 4, "--audit-log", "audit"]
 
 def issue(name, subject, ca="ca", hosts="IP:127.0.0.1", days=30, usage=None):
     """Writes NAME.pem and NAME.key; those of an authority if `ca` is None."""
-    signed = ["-CA", f"{ca}.pem", "-CAkey", f"{ca}.key", "-addext", "basicConstraints=CA:FALSE",
-              "-addext", f"subjectAltName={hosts}"] if ca else ["-addext", "keyUsage=critical,keyCertSign"]
+    signed = (
+        [
+            "-CA",
+            f"{ca}.pem",
+            "-CAkey",
+            f"{ca}.key",
+            "-addext",
+            "basicConstraints=CA:FALSE",
+            "-addext",
+            f"subjectAltName={hosts}",
+        ]
+        if ca
+        else ["-addext", "keyUsage=critical,keyCertSign"]
+    )
     signed += ["-addext", f"extendedKeyUsage={usage}"] if usage else []
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-subj",
-                    subject, "-days", str(days), "-keyout", f"{name}.key", "-out", f"{name}.pem", *signed], check=True,
-                   capture_output=True)
+    subprocess.run(
+        [
+            "openssl",
+            "req",
+            "-x509",
+            "-newkey",
+            "ec",
+            "-pkeyopt",
+            "ec_paramgen_curve:P-256",
+            "-noenc",
+            "-subj",
+            subject,
+            "-days",
+            str(days),
+            "-keyout",
+            f"{name}.key",
+            "-out",
+            f"{name}.pem",
+            *signed,
+        ],
+        check=True,
+        capture_output=True,
+    )
 
 
 def read(path):
@@ -63,8 +96,14 @@ class Secured(unittest.TestCase):
         issue("root", "/CN=root")
         write("trusted.pem", "\ufeff" + read("ca.pem").replace("\n", "\r\n"))
         write("password", f"\ufeff{PASSWORD}\r\n")
-        cls.cluster = Cluster(PROGRAM, 0, protocols=["http", "redis"], flags=[*FLAGS, "--tls-ca", "trusted.pem"], directory=".",
-                              client_flags=["--tls-ca", "trusted.pem", *certificate_of("root")])
+        cls.cluster = Cluster(
+            PROGRAM,
+            0,
+            protocols=["http", "redis"],
+            flags=[*FLAGS, "--tls-ca", "trusted.pem"],
+            directory=".",
+            client_flags=["--tls-ca", "trusted.pem", *certificate_of("root")],
+        )
         cls.addClassCleanup(cls.cluster.close)
         for name in "n0", "n1", "n2":
             issue(name, f"/OU=kahuna-node/CN={name}")
@@ -87,8 +126,14 @@ class Secured(unittest.TestCase):
     @classmethod
     def launch(cls, user, *words, timeout_s=60, **variables):
         environment = {"KAHUNA_ENDPOINTS": ",".join(cls.native), "KAHUNA_TLS_CA": "trusted.pem", **variables}
-        return spawn([PROGRAM, *words, "--timeout", timeout_s, *certificate_of(user)], env=environment, text=True,
-                     stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        return spawn(
+            [PROGRAM, *words, "--timeout", timeout_s, *certificate_of(user)],
+            env=environment,
+            text=True,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+        )
 
     @classmethod
     def kahuna(cls, user, *words, given="", **variables):
@@ -119,16 +164,36 @@ class Secured(unittest.TestCase):
             connection.request(method, path, None if body is None else json.dumps(body), headers or {})
             response = connection.getresponse()
             return response.status != 503 and response
+
         return until("the node confirms its users", attempt)
 
     def grpc(self, user, method, *messages):
         """The status and the body."""
         body = b"".join(b"\0" + len(each).to_bytes(4, "big") + each for each in messages)
-        words = ["curl", "-sS", "--noproxy", "*", "--http2", "--cacert", "trusted.pem", "-D", "headers", "--data-binary", "@-",
-                 "-H", "content-type: application/grpc", f"https://{self.web[0]}/{method}"]
+        words = [
+            "curl",
+            "-sS",
+            "--noproxy",
+            "*",
+            "--http2",
+            "--cacert",
+            "trusted.pem",
+            "-D",
+            "headers",
+            "--data-binary",
+            "@-",
+            "-H",
+            "content-type: application/grpc",
+            f"https://{self.web[0]}/{method}",
+        ]
         self.open(user, "GET", "/v1/keys/users-are-confirmed")
-        done = subprocess.run(words + (["--cert", f"{user}.pem", "--key", f"{user}.key"] if user else []), input=body,
-                              capture_output=True, check=True, timeout=60)
+        done = subprocess.run(
+            words + (["--cert", f"{user}.pem", "--key", f"{user}.key"] if user else []),
+            input=body,
+            capture_output=True,
+            check=True,
+            timeout=60,
+        )
         return int(read("headers").split("grpc-status: ")[1].split()[0]), done.stdout
 
     def redis(self, user=None):

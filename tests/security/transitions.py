@@ -18,7 +18,9 @@ SHARED = [*TRUST, "--tls-cert", "all.pem", "--tls-key", "all.key", "--tls-shared
 
 class Transitions(unittest.TestCase):
     def setUp(self) -> None:
-        self.cluster = Cluster(PROGRAM, protocols=["redis"], flags=["--partitions", 2, "--loops", 2], client_flags=["--timeout=30"])
+        self.cluster = Cluster(
+            PROGRAM, protocols=["redis"], flags=["--partitions", 2, "--loops", 2], client_flags=["--timeout=30"]
+        )
         self.addCleanup(self.cluster.close)
         self.addCleanup(self.cluster.check)
         self.enterContext(contextlib.chdir(self.cluster.directory))
@@ -39,7 +41,9 @@ class Transitions(unittest.TestCase):
         return str(ran.stderr)
 
     def redis(self, node: Node, is_secured: bool = True) -> Client:
-        return self.enterContext(Client(node.ports["redis"], ssl.create_default_context(cafile="ca.pem") if is_secured else None))
+        return self.enterContext(
+            Client(node.ports["redis"], ssl.create_default_context(cafile="ca.pem") if is_secured else None)
+        )
 
     def test_the_mixed_state_shows_and_ends_for_good(self) -> None:
         self.cluster.start()
@@ -47,7 +51,10 @@ class Transitions(unittest.TestCase):
         for node in n1, n2:
             self.restart(node, *SHARED, "--tls-optional")
             self.cluster.run("members", "can-stop", "n3", "--wait=60s")
-            self.assertNotIn("no quorum", run(PROGRAM, "status", "--endpoints", n1.address(), "--timeout=2", *TRUST, check=False).stderr)
+            self.assertNotIn(
+                "no quorum",
+                run(PROGRAM, "status", "--endpoints", n1.address(), "--timeout=2", *TRUST, check=False).stderr,
+            )
         for node in self.cluster.nodes:
             self.cluster.run("put", "key", node.name, at=node)
         self.assertEqual([each["tls"] for each in self.cluster.json("tls")["nodes"]], ["optional", "optional", "off"])
@@ -84,19 +91,30 @@ class Transitions(unittest.TestCase):
         self.assertEqual(stranger("SET", "salary", 1), "OK")
 
         self.restart(n1, "--root-password-file", "first", "--other-root-password-file", "second")
-        until("n2 enforces the users too", lambda: self.cluster.run("get", "salary", at=n2, check=False).returncode == 6)
+        until(
+            "n2 enforces the users too", lambda: self.cluster.run("get", "salary", at=n2, check=False).returncode == 6
+        )
         self.assertRaisesRegex(ErrorReply, "NOAUTH", stranger, "GET", "salary")
-        self.assertNotIn("Lost quorum", self.cluster.run("doctor", "cluster", "--user=root", "--password-file=first", check=False).stdout)
+        self.assertNotIn(
+            "Lost quorum",
+            self.cluster.run("doctor", "cluster", "--user=root", "--password-file=first", check=False).stdout,
+        )
         for node in n2, n3:
             node.stop()
-            node.start("--root-password-file", "first", "--other-root-password-file", "second").await_log("event=serving")
+            node.start("--root-password-file", "first", "--other-root-password-file", "second").await_log(
+                "event=serving"
+            )
 
         def as_root(password: str, *words: str) -> str:
             return str(self.cluster.run(*words, "--user=root", "--password-file", password, at=n1).stdout)
 
         def accepted() -> list[str]:
-            return [name for name in ("first", "second")
-                    if self.cluster.run("put", "shop/a", 1, "--user=ada", "--password-file", name, check=False).returncode == 0]
+            return [
+                name
+                for name in ("first", "second")
+                if self.cluster.run("put", "shop/a", 1, "--user=ada", "--password-file", name, check=False).returncode
+                == 0
+            ]
 
         as_root("first", "user", "password", "ada", "--keep-old", "--new-password-file=second")
         self.assertEqual(accepted(), ["first", "second"])
@@ -106,9 +124,11 @@ class Transitions(unittest.TestCase):
 
     def test_flags_that_would_open_the_cluster_are_refused(self) -> None:
         node = self.cluster.nodes[0]
-        for flags, reason in (([*SHARED, "--tls-optional", "--root-password-file=first"], "any client could claim to be a node"),
-                              (SHARED[:-1], "nodes that share a certificate need --tls-shared-cert"),
-                              (["--tls-optional"], "need --tls-cert")):
+        for flags, reason in (
+            ([*SHARED, "--tls-optional", "--root-password-file=first"], "any client could claim to be a node"),
+            (SHARED[:-1], "nodes that share a certificate need --tls-shared-cert"),
+            (["--tls-optional"], "need --tls-cert"),
+        ):
             node.start(*flags)
             self.assertEqual(node.wait(), 2)
             self.assertIn(reason, node.log())

@@ -7,14 +7,15 @@ Two recipes of etcd's clients run in the world of model.py, beside its transacti
 merges. Both must fail when the revision of a write is its version, although each write first observes a
 fresh timestamp. Both must hold when the revision is the keyspace's last + 1.
 """
+
 import sys
 from collections import Counter, namedtuple
 
 import model
 
 HOME = 3.5  # the keyspace's position: no boundary can lie inside it
-TWO_HOLDERS, LOST_EVENT = 'two clients hold the lock', 'list-then-watch loses a write'
-Change = namedtuple('Change', 'revision key alive')
+TWO_HOLDERS, LOST_EVENT = "two clients hold the lock", "list-then-watch loses a write"
+Change = namedtuple("Change", "revision key alive")
 
 
 def revision_of(changes):
@@ -36,8 +37,8 @@ class Partition(model.Partition):
 
 
 def write(world, key, alive):
-    id, fresh = world.register_id(f'{key} at {world.time}'), (yield from model.timestamp(world))
-    yield from model.send(world, HOME, 'change', id, key, alive, observed=fresh)
+    id, fresh = world.register_id(f"{key} at {world.time}"), (yield from model.timestamp(world))
+    yield from model.send(world, HOME, "change", id, key, alive, observed=fresh)
 
 
 def read(world):
@@ -73,7 +74,7 @@ def list_then_watch(world):
 def contenders(world):
     for turn in range(4):
         for client in range(3):
-            world.spawn(lock(world, f'lock/{turn}.{client}'))
+            world.spawn(lock(world, f"lock/{turn}.{client}"))
         yield from model.pause(world, 300)
 
 
@@ -87,17 +88,17 @@ def campaign(seeds, counts):
         other = model.live(world) or model.check_history(world)
         wrong.update(sorted(world.wrong) + ([other] if other else []))
         grants += world.grants
-    name = 'last + 1' if counts else 'shared versions'
-    print(f'{name}: {grants} locks granted in {seeds} seeds; seeds that failed: {dict(wrong)}')
+    name = "last + 1" if counts else "shared versions"
+    print(f"{name}: {grants} locks granted in {seeds} seeds; seeds that failed: {dict(wrong)}")
     assert grants > 0
     return set(wrong)
 
 
-def main(seeds='10'):
+def main(seeds="10"):
     model.Partition = Partition
     assert campaign(int(seeds), counts=False) == {TWO_HOLDERS, LOST_EVENT}
     assert not campaign(int(seeds), counts=True)
 
 
-if __name__ == '__main__':
+if __name__ == "__main__":
     main(*sys.argv[1:])

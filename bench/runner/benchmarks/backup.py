@@ -3,6 +3,7 @@
 The values have 4 KiB of random text each. The disk needs room for eight times --mib. Puts run at 1,000 a second,
 in turn alone and beside a backup at 16 MiB a second. The restored keys are compared.
 """
+
 import base64
 import contextlib
 import itertools
@@ -44,7 +45,10 @@ def timed(bench: Bench, name: str) -> Iterator[None]:
 
 
 def compare_puts(bench: Bench, kahuna: Kahuna) -> None:
-    puts, target = kahuna_bench(bench.options, kahuna, "put", "--rate", 1000, "--connections", 16), bench.directory() / "slow"
+    puts, target = (
+        kahuna_bench(bench.options, kahuna, "put", "--rate", 1000, "--connections", 16),
+        bench.directory() / "slow",
+    )
 
     def beside_backup(seconds: float, warmup: float) -> Report:
         with background(*kahuna.command("backup", target, "--full", "--mib-per-second", 16)) as backup:
@@ -59,7 +63,9 @@ def compare_puts(bench: Bench, kahuna: Kahuna) -> None:
 def compare_keys(kahuna: Kahuna, mib: int) -> None:
     with background(*kahuna.command("export", "data-")) as export:
         assert export.stdout
-        for line, expected in itertools.zip_longest(export.stdout, (b'{"key":"%s","value":"%s"}\n' % each for each in entries(mib))):
+        for line, expected in itertools.zip_longest(
+            export.stdout, (b'{"key":"%s","value":"%s"}\n' % each for each in entries(mib))
+        ):
             if line != expected:
                 raise options.Failure(f"the restored cluster differs at {(expected or line)[:24]!r}")
     print(f"all {mib * 256:,} restored keys are equal")
@@ -90,7 +96,15 @@ def measure(bench: Bench) -> None:
     def restore(cluster: Cluster) -> None:
         os.sync()  # the deletion of the cluster above would count otherwise
         with timed(bench, "restore"):
-            run(given.program, "restore", saved, "--data", cluster.nodes[0].data, *cluster.nodes[0].membership(), timeout_s=None)
+            run(
+                given.program,
+                "restore",
+                saved,
+                "--data",
+                cluster.nodes[0].data,
+                *cluster.nodes[0].membership(),
+                timeout_s=None,
+            )
 
     restored = Kahuna(bench, size=1, prepare=restore)
     with timed(bench, "export"):

@@ -4,6 +4,7 @@ Both have three nodes with their defaults, apart from etcd's quota. Both sync a 
 etcd_load spreads its gRPC connections evenly over the nodes. `kahuna bench` has a client for each connection, which
 opens a socket to each leader. Kahuna also takes puts and gets by etcd's protocol, from etcd_load.
 """
+
 from argparse import ArgumentParser
 
 from .. import options, servers
@@ -17,8 +18,13 @@ LOADS = {"put": ("put", 64), "get": ("get", 64), "one": ("put", 1), "lock": ("lo
 def declare(parser: ArgumentParser) -> None:
     options.add_program(parser)
     parser.add_argument("--loads", type=options.some_of(LOADS), default=",".join(LOADS), help="(%(default)s)")
-    parser.add_argument("--by-etcd", type=options.some_of([*LOADS, "none"]), default="put,get", metavar="LOADS",
-                        help="the loads that Kahuna also takes by etcd's protocol, or none (%(default)s)")
+    parser.add_argument(
+        "--by-etcd",
+        type=options.some_of([*LOADS, "none"]),
+        default="put,get",
+        metavar="LOADS",
+        help="the loads that Kahuna also takes by etcd's protocol, or none (%(default)s)",
+    )
     parser.add_argument("--only", choices=("etcd", "kahuna"), help="one system, by its own protocol")
     parser.add_argument("--engine", choices=("rocks", "memory"), help="(rocks)")
     parser.add_argument("--io", choices=("uring", "epoll"), help="(uring)")

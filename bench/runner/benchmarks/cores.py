@@ -6,6 +6,7 @@ empty: the directory of a new node with 16 loops.
 light: puts at a fixed rate, beside a bare durable write.
 large: puts of 16 KiB and of 256 KiB.
 """
+
 import collections
 import statistics
 import time
@@ -35,7 +36,10 @@ def declare(parser: ArgumentParser) -> None:
 
 def both(bench: Bench, loops: int = 0, size: int = 3) -> list[Kahuna]:
     suffix = f", {loops} loop{'s' if loops > 1 else ''}" if loops else ""
-    return [Kahuna(bench, name + suffix, program=getattr(bench.options, name), loops=loops, size=size) for name in ("old", "new")]
+    return [
+        Kahuna(bench, name + suffix, program=getattr(bench.options, name), loops=loops, size=size)
+        for name in ("old", "new")
+    ]
 
 
 def loops_row(bench: Bench) -> None:
@@ -60,9 +64,12 @@ def thread_us(bench: Bench, system: Kahuna) -> dict[str, float]:
             kind = names.get(thread, "").rstrip("-0123456789").partition(":")[0]
             used[kind].append((seconds - earlier.get(thread, 0)) * 1e6 / puts)
     nodes = len(before)
-    return {"main loop": sum(used["main"]) / nodes, "another loop": statistics.mean(used["kahuna-loop"]),
-            "all writers of the engine": sum(used["kahuna-offload"]) / nodes,
-            "flushes and compactions": sum(used["rocksdb"]) / nodes}
+    return {
+        "main loop": sum(used["main"]) / nodes,
+        "another loop": statistics.mean(used["kahuna-loop"]),
+        "all writers of the engine": sum(used["kahuna-offload"]) / nodes,
+        "flushes and compactions": sum(used["rocksdb"]) / nodes,
+    }
 
 
 def threads_row(bench: Bench) -> None:
@@ -74,7 +81,9 @@ def threads_row(bench: Bench) -> None:
             bench.settle(each)
         figures[system.name] = thread_us(bench, system)
     kinds = list(figures[systems[0].name])
-    print_rows([["us of a put", *kinds], *([name, *(f"{its[kind]:.2f}" for kind in kinds)] for name, its in figures.items())])
+    print_rows(
+        [["us of a put", *kinds], *([name, *(f"{its[kind]:.2f}" for kind in kinds)] for name, its in figures.items())]
+    )
     bench.results.figures["threads"] = figures
 
 
@@ -98,8 +107,19 @@ def light_row(bench: Bench) -> None:
 def large_row(bench: Bench) -> None:
     systems = both(bench)
     for size, keys in LARGE_VALUES.items():
-        loads = {each.name: kahuna_bench(bench.options, each, "put", "--connections", 64, value_size=size,
-                                         keys=min(keys, bench.options.keys), prefix=f"large{size}-") for each in systems}
+        loads = {
+            each.name: kahuna_bench(
+                bench.options,
+                each,
+                "put",
+                "--connections",
+                64,
+                value_size=size,
+                keys=min(keys, bench.options.keys),
+                prefix=f"large{size}-",
+            )
+            for each in systems
+        }
         bench.compare(f"put of {size >> 10} KiB", loads, extra=["disk_kb"])
 
 

@@ -4,6 +4,7 @@ etcd_load drives both. The baseline is one etcd cluster with as many connections
 1,000 watchers of one key have a connection each: the time runs from sending a put until the last watcher has its event.
 That load pauses between puts, so compare its p50 and not its rate.
 """
+
 from argparse import ArgumentParser
 
 from harness import Cluster, accepts, reserve_range, until
@@ -48,6 +49,13 @@ def measure(bench: Bench) -> None:
     for workload in given.workloads:
         cases = {WATCHERS: [1]} if workload == "watch" else {64: [1, KEYSPACES], 64 * KEYSPACES: [KEYSPACES]}
         for connections, counts in cases.items():
-            ours = {f"Kahuna, keyspaces: {count}": etcd_load(given, kahuna, workload, "--connections", connections, ports=ports(count))
-                    for count in counts}
-            bench.compare(title_of(workload, connections), {"etcd": etcd_load(given, etcd, workload, "--connections", connections), **ours})
+            ours = {
+                f"Kahuna, keyspaces: {count}": etcd_load(
+                    given, kahuna, workload, "--connections", connections, ports=ports(count)
+                )
+                for count in counts
+            }
+            bench.compare(
+                title_of(workload, connections),
+                {"etcd": etcd_load(given, etcd, workload, "--connections", connections), **ours},
+            )

@@ -3,6 +3,7 @@
 The measurement begins when no server has used a twentieth of a core for ten seconds. The bytes are all that pass the
 loopback device, so other traffic counts too, and relayed traffic counts twice.
 """
+
 import time
 from argparse import ArgumentParser
 
@@ -18,7 +19,9 @@ def declare(parser: ArgumentParser) -> None:
     options.add_program(parser)
     parser.add_argument("--partitions", type=options.count, default=10_000, help="(%(default)s)")
     parser.add_argument("--seconds", type=options.duration, default=60, help="of rest that are measured (%(default)s)")
-    parser.add_argument("--writes", type=options.count, default=100, help="puts afterwards, to random partitions (%(default)s)")
+    parser.add_argument(
+        "--writes", type=options.count, default=100, help="puts afterwards, to random partitions (%(default)s)"
+    )
     options.add_servers(parser)
     options.keep_results(parser, "idle")
 
@@ -35,8 +38,16 @@ def measure(bench: Bench) -> None:
     before, sent = {pid: machine.cpu_seconds(pid) for pid in kahuna.pids()}, machine.loopback_bytes()
     time.sleep(given.seconds)
     cores = max(machine.cpu_seconds(pid) - before[pid] for pid in kahuna.pids()) / given.seconds
-    traffic, memory = (machine.loopback_bytes() - sent) / given.seconds, max(node.memory_mib() for node in kahuna.servers)
-    bench.results.say("at rest", f"the busiest server used {cores:.2%} of a core, at most {memory:.0f} MiB; "
-                      f"{traffic:.0f} bytes a second in all", cores=cores, memory_mib=memory, bytes_per_second=traffic)
+    traffic, memory = (
+        (machine.loopback_bytes() - sent) / given.seconds,
+        max(node.memory_mib() for node in kahuna.servers),
+    )
+    bench.results.say(
+        "at rest",
+        f"the busiest server used {cores:.2%} of a core, at most {memory:.0f} MiB; {traffic:.0f} bytes a second in all",
+        cores=cores,
+        memory_mib=memory,
+        bytes_per_second=traffic,
+    )
     puts = kahuna_bench(given, kahuna, "put", "--rate", WRITES_PER_S, "--connections", 4, keys=10**9)
     bench.results.latencies("first writes", puts.drive(given.writes / WRITES_PER_S, 0))

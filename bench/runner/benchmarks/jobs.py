@@ -4,6 +4,7 @@
 The producers stop after --seconds, and pause while 2,000 jobs wait. A turn lasts until its last job is finished.
 An operation is a completed job, and p50 and p99 are the times to add one. `failed` counts failed, refused and unfinished jobs.
 """
+
 import json
 import math
 import os
@@ -38,8 +39,16 @@ def declare(parser: ArgumentParser) -> None:
     add("--redis", action="store_true", help="one Redis with `appendfsync always` takes turns too")
     add("--nodes", type=options.count, default=3, help="of each cluster; 3 or more (%(default)s)")
     add("--concurrency", type=options.count, default=5, help="of each worker (%(default)s)")
-    add("--leaders", choices=("together", "spread"), help="runs `kahuna partitions leaders` on each cluster whose binary has it")
-    add("--sentinel", action="store_true", help="the clients use the node that Sentinel names, in place of the first node")
+    add(
+        "--leaders",
+        choices=("together", "spread"),
+        help="runs `kahuna partitions leaders` on each cluster whose binary has it",
+    )
+    add(
+        "--sentinel",
+        action="store_true",
+        help="the clients use the node that Sentinel names, in place of the first node",
+    )
     options.add_rounds(parser, 4)
     options.add_servers(parser)
 
@@ -69,8 +78,16 @@ class Jobs(Load):
             return int(client("SENTINEL", "get-master-addr-by-name", "mymaster")[1])
 
     def _drive(self, seconds: float, _: float) -> Report:
-        settings = {"port": self.port(), "seconds": seconds, "producers": PRODUCERS, "workers": WORKERS, "kept": KEPT,
-                    "concurrency": self.bench.options.concurrency, "backlog_max": BACKLOG_MAX, "stall_s": self.stall_s}
+        settings = {
+            "port": self.port(),
+            "seconds": seconds,
+            "producers": PRODUCERS,
+            "workers": WORKERS,
+            "kept": KEPT,
+            "concurrency": self.bench.options.concurrency,
+            "backlog_max": BACKLOG_MAX,
+            "stall_s": self.stall_s,
+        }
         with background("node", PROGRAM, self.folder, json.dumps(settings)) as generator:
             report = report_of(generator)
         for error in report["errors"]:
@@ -83,7 +100,10 @@ class Jobs(Load):
         completed = 0
         while completed < KEPT:
             report = self.drive(1, 0)
-            if self.bench.results.check_requests(f"warm-up of {self.system.name}", [report]) or not report["operations"]:
+            if (
+                self.bench.results.check_requests(f"warm-up of {self.system.name}", [report])
+                or not report["operations"]
+            ):
                 return
             completed += report["operations"]
 
@@ -107,7 +127,9 @@ def follows(policy: str, counts: list[int]) -> bool:
     """`counts` are the leaders of each node."""
     if policy == "spread":
         return max(counts) <= math.ceil(sum(counts) / len(counts)) + 1
-    return sum(map(bool, counts)) <= len(counts) - (REPLICAS - 1)  # without any two nodes, each partition still has a replica
+    return sum(map(bool, counts)) <= len(counts) - (
+        REPLICAS - 1
+    )  # without any two nodes, each partition still has a replica
 
 
 def await_leaders(read: Callable[[], list[int]], policy: str, calm_s: float, timeout_s: float) -> bool:
@@ -141,7 +163,10 @@ def measure(bench: Bench) -> None:
     folder = install_bullmq(bench)
     redis = [servers.redis(bench, "Redis with syncs", *servers.REDIS_SYNCS)] if given.redis else []
     programs = {"old": given.old, "new": given.program} if given.old else {"Kahuna": given.program}
-    clusters = [servers.Kahuna(bench, name, program=program, size=given.nodes, protocols=["redis"]) for name, program in programs.items()]
+    clusters = [
+        servers.Kahuna(bench, name, program=program, size=given.nodes, protocols=["redis"])
+        for name, program in programs.items()
+    ]
     warm_clusters(bench, clusters)
     loads = {system.name: Jobs(bench, system, folder) for system in (*redis, *clusters)}
     for load in loads.values() if given.seconds >= options.ROUND_S else ():
@@ -152,5 +177,10 @@ def measure(bench: Bench) -> None:
     print()
     for kahuna, counts in zip(clusters, before):
         after, node = kahuna.leader_counts(), kahuna.cluster.ports("redis").index(loads[kahuna.name].port()) + 1
-        bench.results.say(f"leaders of {kahuna.name}", f"{counts} by node before the rounds, {after} after; the clients use node {node}",
-                          before=counts, after=after, clients_node=node)
+        bench.results.say(
+            f"leaders of {kahuna.name}",
+            f"{counts} by node before the rounds, {after} after; the clients use node {node}",
+            before=counts,
+            after=after,
+            clients_node=node,
+        )

@@ -2,6 +2,7 @@
 
 The listing reads 100 of 1,000 keys, before and after --others more keys are written.
 """
+
 from argparse import ArgumentParser
 
 from .. import options
@@ -22,7 +23,9 @@ def measure(bench: Bench) -> None:
     given, kahuna = bench.options, Kahuna(bench)
     half = max(given.rounds // 2, 1)
     for other, rounds in ("ttl", given.rounds), ("lease", half):
-        bench.show(other, bench.sample(other, {name: kahuna_bench(given, kahuna, name) for name in ("put", other)}, rounds))
+        bench.show(
+            other, bench.sample(other, {name: kahuna_bench(given, kahuna, name) for name in ("put", other)}, rounds)
+        )
     listing = kahuna_bench(given, kahuna, "list", "--connections", 1, keys=1000, prefix="few/")
     before = bench.sample("list", {"before": listing}, half)
     bench.fill(kahuna_bench(given, kahuna, "get", keys=given.others, value_size=16, prefix="others/"))

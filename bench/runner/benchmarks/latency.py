@@ -2,6 +2,7 @@
 
 The clusters are those of `compare`. Each point is a closed loop of so many connections, at the medians of its rounds.
 """
+
 import importlib
 import statistics
 import sys
@@ -22,7 +23,9 @@ Points = list[dict[str, list[Sample]]]  # the samples of each system, by rising 
 
 def declare(parser: ArgumentParser) -> None:
     options.add_program(parser)
-    parser.add_argument("--connections", type=options.count, nargs="+", default=[1, 4, 16, 64, 256], help="(1 4 16 64 256)")
+    parser.add_argument(
+        "--connections", type=options.count, nargs="+", default=[1, 4, 16, 64, 256], help="(1 4 16 64 256)"
+    )
     parser.add_argument("--chart", type=Path, default="latency.svg", help="an SVG file (%(default)s)")
     options.add_keys(parser)
     options.add_etcd(parser)
@@ -32,8 +35,10 @@ def declare(parser: ArgumentParser) -> None:
 
 def draw(axes: Any, title: str, points: Points) -> None:
     for name, colour in zip(points[0], ("#666666", "#0072b2", "#d55e00")):
-        rates, p50, p99 = ([statistics.median(column(point[name], figure)) / 1000 for point in points]
-                           for figure in ("rate", "p50_us", "p99_us"))
+        rates, p50, p99 = (
+            [statistics.median(column(point[name], figure)) / 1000 for point in points]
+            for figure in ("rate", "p50_us", "p99_us")
+        )
         axes.plot(rates, p50, "o-", color=colour, label=name)
         axes.plot(rates, p99, ".:", color=colour)
     axes.set(title=title, xlabel="thousand requests a second", ylabel="ms: p50 solid, p99 dotted", yscale="log", xlim=0)
@@ -51,11 +56,21 @@ def measure(bench: Bench) -> None:
     etcd_load_program(given)
     etcd, kahuna = servers.etcd(bench), servers.Kahuna(bench, protocols=["etcd"])
     for axes, (workload, title) in zip(chart.subplots(1, len(WORKLOADS)), WORKLOADS.items()):
-        draw(axes, title, [bench.compare(title_of(workload, count), {
-            "etcd": etcd_load(given, etcd, workload, "--connections", count),
-            "Kahuna": kahuna_bench(given, kahuna, workload, "--connections", count),
-            "Kahuna by etcd's protocol": etcd_load(given, kahuna, workload, "--connections", count),
-        }) for count in sorted(given.connections)])
+        draw(
+            axes,
+            title,
+            [
+                bench.compare(
+                    title_of(workload, count),
+                    {
+                        "etcd": etcd_load(given, etcd, workload, "--connections", count),
+                        "Kahuna": kahuna_bench(given, kahuna, workload, "--connections", count),
+                        "Kahuna by etcd's protocol": etcd_load(given, kahuna, workload, "--connections", count),
+                    },
+                )
+                for count in sorted(given.connections)
+            ],
+        )
     chart.legend(*chart.axes[0].get_legend_handles_labels(), loc="outside upper center", ncols=3, frameon=False)
     chart.savefig(given.chart, format="svg", metadata={"Date": None})
     print(f"chart: {given.chart}")

@@ -2,6 +2,7 @@
 
 The latency of `hand-over` is the time from one holder to the next, while eight clients want the lock.
 """
+
 from argparse import ArgumentParser
 from functools import partial
 
@@ -14,7 +15,9 @@ from ..system import System
 
 def declare(parser: ArgumentParser) -> None:
     options.add_program(parser)
-    parser.add_argument("--redis", metavar="HOST:PORT", help="takes turns with the ephemeral keys; its keys bench-* are overwritten")
+    parser.add_argument(
+        "--redis", metavar="HOST:PORT", help="takes turns with the ephemeral keys; its keys bench-* are overwritten"
+    )
     options.add_keys(parser)
     options.add_rounds(parser, 6)
     options.add_servers(parser)
@@ -24,8 +27,13 @@ def measure(bench: Bench) -> None:
     given = bench.options
     load = partial(kahuna_bench, given, Kahuna(bench))
     bench.compare("locks", {"put": load("put"), "lock and unlock": load("lock")})
-    bench.compare("a contended lock", {"put, 1 connection": load("put", "--connections", 1),
-                                       "hand-over": load("hand-over", "--connections", 8, prefix="contended")})
+    bench.compare(
+        "a contended lock",
+        {
+            "put, 1 connection": load("put", "--connections", 1),
+            "hand-over": load("hand-over", "--connections", 8, prefix="contended"),
+        },
+    )
     bench.compare("sequences", {"get": load("get"), "seq next": load("seq")})
     redis = System("Redis", [], {"redis": given.redis})
     for workload in "put", "get":

@@ -2,6 +2,7 @@
 
 The column `busiest thread` is that thread's share of its node's processor time, on the node where it is highest.
 """
+
 import itertools
 from argparse import ArgumentParser
 
@@ -12,7 +13,13 @@ from ..security import with_tls
 from ..servers import Kahuna
 
 # The protocol of each load, and the requests in flight on one connection.
-LOADS = {"native": ("native", 16), "tls": ("native", 16), "redis": ("redis", 16), "http": ("http", 1), "grpc": ("grpc", 16)}
+LOADS = {
+    "native": ("native", 16),
+    "tls": ("native", 16),
+    "redis": ("redis", 16),
+    "http": ("http", 1),
+    "grpc": ("grpc", 16),
+}
 HANDSHAKES_S = 2
 
 
@@ -28,8 +35,16 @@ def declare(parser: ArgumentParser) -> None:
 
 def load_of(bench: Bench, system: Kahuna, name: str, workload: str) -> Load:
     protocol, pipeline = LOADS[name]
-    load = kahuna_bench(bench.options, system, workload, "--pipeline", pipeline,
-                        "--connections", max(bench.options.in_flight // pipeline, 1), protocol=protocol)
+    load = kahuna_bench(
+        bench.options,
+        system,
+        workload,
+        "--pipeline",
+        pipeline,
+        "--connections",
+        max(bench.options.in_flight // pipeline, 1),
+        protocol=protocol,
+    )
     load.warmup_s = HANDSHAKES_S if name == "tls" else 0
     return load
 
@@ -39,9 +54,17 @@ def measure(bench: Bench) -> None:
     for has_tls in False, True:
         names = [name for name in given.loads if (name == "tls") == has_tls]
         with bench.scope():
-            systems = [Kahuna(bench, label + (" with TLS" if has_tls else ""), loops=loops, protocols=["http", "redis"],
-                              prepare=with_tls if has_tls else lambda _: None)
-                       for label, loops in (("1 loop", 1), (f"{given.loops} loops", given.loops)) if names]
+            systems = [
+                Kahuna(
+                    bench,
+                    label + (" with TLS" if has_tls else ""),
+                    loops=loops,
+                    protocols=["http", "redis"],
+                    prepare=with_tls if has_tls else lambda _: None,
+                )
+                for label, loops in (("1 loop", 1), (f"{given.loops} loops", given.loops))
+                if names
+            ]
             for system in systems:
                 system.place_leaders()
             for name, workload in itertools.product(names, given.workloads):

@@ -4,6 +4,7 @@ The Redis has --keys keys of all types, a tenth of them with a time to live. It 
 a second beside them. The lag is the time until a write of the Redis is readable in Kahuna. The pause lasts from the writers' stop until
 the cut-over lets them start.
 """
+
 import itertools
 import json
 import random
@@ -43,9 +44,17 @@ def write_to(number: int) -> Command:
     """The number of a key decides its type."""
     key, member = f"key:{number}", random.randrange(20)
     commands: list[Command] = [
-        ["SET", key, random.randbytes(50).hex(), "EX", random.randrange(600, 86400)], ["SET", key, random.randbytes(50).hex()],
-        ["INCR", key], ["SETBIT", key, member * 100, 1], ["PFADD", key, member], ["HSET", key, member, "value", "name", number],
-        ["RPUSH", key, member], ["SADD", key, member], ["ZINCRBY", key, 1, member], ["XADD", key, "MAXLEN", 10, "*", "field", member]]
+        ["SET", key, random.randbytes(50).hex(), "EX", random.randrange(600, 86400)],
+        ["SET", key, random.randbytes(50).hex()],
+        ["INCR", key],
+        ["SETBIT", key, member * 100, 1],
+        ["PFADD", key, member],
+        ["HSET", key, member, "value", "name", number],
+        ["RPUSH", key, member],
+        ["SADD", key, member],
+        ["ZINCRBY", key, 1, member],
+        ["XADD", key, "MAXLEN", 10, "*", "field", member],
+    ]
     return commands[number % len(commands)]
 
 
@@ -113,14 +122,22 @@ class Move:
             time.sleep(0.1)
         ended, after = applied()
         rate = (after - before) / (ended - began)
-        self.bench.results.say("lag", f"median {statistics.median(lags):.0f} ms, most {max(lags):.0f} ms, at {rate:,.0f} commands a second",
-                               lags_ms=lags, rate=rate)
+        self.bench.results.say(
+            "lag",
+            f"median {statistics.median(lags):.0f} ms, most {max(lags):.0f} ms, at {rate:,.0f} commands a second",
+            lags_ms=lags,
+            rate=rate,
+        )
 
     def follow(self) -> None:
         began = time.monotonic()
-        importer = self.bench.stack.enter_context(Process(*self.kahuna.command("import", "--follow", self.url), name="importer"))
+        importer = self.bench.stack.enter_context(
+            Process(*self.kahuna.command("import", "--follow", self.url), name="importer")
+        )
         importer.until("the snapshot is loaded", lambda: "following:" in importer.log(), timeout_s=LONG_S)
-        self.bench.results.say("snapshot", f"loaded after {time.monotonic() - began:.1f} s", seconds=time.monotonic() - began)
+        self.bench.results.say(
+            "snapshot", f"loaded after {time.monotonic() - began:.1f} s", seconds=time.monotonic() - began
+        )
         self.say_recovery("start", began)
         self.say_lag(importer)
         began = time.monotonic()
@@ -140,10 +157,17 @@ class Move:
             pause = time.monotonic() - stopped
             if process.wait(LONG_S) != 0:
                 raise options.Failure(process.log())
-        self.bench.results.say("cut-over", f"writers pause {pause:.1f} s; all keys released after {time.monotonic() - stopped:.1f} s", pause=pause)
+        self.bench.results.say(
+            "cut-over",
+            f"writers pause {pause:.1f} s; all keys released after {time.monotonic() - stopped:.1f} s",
+            pause=pause,
+        )
 
     def verify(self) -> None:
-        began, done = time.monotonic(), run(*self.kahuna.command("import", self.url, "--verify"), check=False, timeout_s=None)
+        began, done = (
+            time.monotonic(),
+            run(*self.kahuna.command("import", self.url, "--verify"), check=False, timeout_s=None),
+        )
         if done.returncode != 0:
             raise options.Failure(f"--verify has failed: {done.stdout[-2000:]}{done.stderr[-2000:]}")
         self.bench.results.say("verify", f"{done.stdout.strip()}, in {time.monotonic() - began:.0f} s")
@@ -153,19 +177,33 @@ def measure(bench: Bench) -> None:
     given, folder = bench.options, jobs.install_bullmq(bench)
     options.require(given.redis_server, "apt install redis-server")
     kahuna = Kahuna(bench, protocols=["redis"])
-    _, port = bench.stack.enter_context(redis_server("--repl-backlog-size", "256mb", "--repl-diskless-sync-delay", 0, program=given.redis_server))
+    _, port = bench.stack.enter_context(
+        redis_server("--repl-backlog-size", "256mb", "--repl-diskless-sync-delay", 0, program=given.redis_server)
+    )
     move = Move(bench, kahuna, port)
     for first in range(0, given.keys, 1000):
         send(move.source, map(write_to, range(first, min(first + 1000, given.keys))))
-    settings = {"port": port, "seconds": 10 * LONG_S, "producers": 1, "workers": jobs.WORKERS, "kept": jobs.KEPT, "concurrency": 5,
-                "backlog_max": jobs.BACKLOG_MAX, "stall_s": LONG_S, "rate": given.jobs}
+    settings = {
+        "port": port,
+        "seconds": 10 * LONG_S,
+        "producers": 1,
+        "workers": jobs.WORKERS,
+        "kept": jobs.KEPT,
+        "concurrency": 5,
+        "backlog_max": jobs.BACKLOG_MAX,
+        "stall_s": LONG_S,
+        "rate": given.jobs,
+    }
     with writes(port, given.keys, given.rate), background("node", jobs.PROGRAM, folder, json.dumps(settings)) as queue:
         move.follow()
         stopped = time.monotonic()
         bench.results.check_requests("BullMQ on Redis", [report_of(queue, stop=True)])
     move.cut_over(stopped)
     move.verify()
-    bench.results.say("snapshots", move.source("INFO", "stats").split(b"sync_full:")[1].split()[0].decode() + ", with that of --verify")
+    bench.results.say(
+        "snapshots",
+        move.source("INFO", "stats").split(b"sync_full:")[1].split()[0].decode() + ", with that of --verify",
+    )
     settings |= {"port": kahuna.cluster.ports("redis")[0], "seconds": 2}
     with background("node", jobs.PROGRAM, folder, json.dumps(settings)) as queue:
         bench.results.check_requests("BullMQ on Kahuna", [report_of(queue)])

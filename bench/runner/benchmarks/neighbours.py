@@ -2,6 +2,7 @@
 
 The modest client takes and releases locks on one connection. With --modest-protocol it sends puts instead.
 """
+
 import statistics
 from argparse import ArgumentParser
 from functools import partial
@@ -42,18 +43,34 @@ def greedy_load(bench: Bench, system: Kahuna, name: str) -> Generator:
     workload, flags, data = LOADS[name]
     if bench.options.greedy_protocol == "etcd" and workload == "put":
         size = ("--value-size", data["value_size"]) if data else ()
-        return etcd_load(bench.options, system, "put", "--connections", ETCD_CONNECTIONS[name], *size, keys=data.get("keys", 0))
-    return kahuna_bench(bench.options, system, workload, *flags, prefix="large-" if data else "bench-",
-                        protocol=bench.options.greedy_protocol if workload == "put" else "native",
-                        keys=data.get("keys", 0), value_size=data.get("value_size", 0))
+        return etcd_load(
+            bench.options, system, "put", "--connections", ETCD_CONNECTIONS[name], *size, keys=data.get("keys", 0)
+        )
+    return kahuna_bench(
+        bench.options,
+        system,
+        workload,
+        *flags,
+        prefix="large-" if data else "bench-",
+        protocol=bench.options.greedy_protocol if workload == "put" else "native",
+        keys=data.get("keys", 0),
+        value_size=data.get("value_size", 0),
+    )
 
 
 def modest_load(bench: Bench, system: Kahuna) -> Generator:
     given = bench.options
     if given.modest_protocol == "etcd":
         return etcd_load(given, system, "put", "--connections", 1)
-    return kahuna_bench(given, system, "lock" if given.modest_protocol == "native" else "put", "--connections", 1,
-                        protocol=given.modest_protocol, prefix="modest-")
+    return kahuna_bench(
+        given,
+        system,
+        "lock" if given.modest_protocol == "native" else "put",
+        "--connections",
+        1,
+        protocol=given.modest_protocol,
+        prefix="modest-",
+    )
 
 
 def turn(bench: Bench, system: Kahuna, name: str) -> dict[str, float]:
@@ -66,10 +83,14 @@ def turn(bench: Bench, system: Kahuna, name: str) -> dict[str, float]:
     with greedy.start(given.seconds, ramp) as generator:
         beside = modest.drive(given.seconds, ramp)
         shared = report_of(generator)
-    figures = {"modest alone, us": calm["latency_us"]["mean"], "beside, us": beside["latency_us"]["mean"],
-               "times": quotient(beside["latency_us"]["mean"], calm["latency_us"]["mean"]),
-               "greedy alone, /s": solo["ops_per_second"], "beside, /s": shared["ops_per_second"],
-               "greedy's failures": sum(each["failed"] + each["unknown"] for each in (solo, shared))}
+    figures = {
+        "modest alone, us": calm["latency_us"]["mean"],
+        "beside, us": beside["latency_us"]["mean"],
+        "times": quotient(beside["latency_us"]["mean"], calm["latency_us"]["mean"]),
+        "greedy alone, /s": solo["ops_per_second"],
+        "beside, /s": shared["ops_per_second"],
+        "greedy's failures": sum(each["failed"] + each["unknown"] for each in (solo, shared)),
+    }
     bench.results.check_requests(f"the modest client of {system.name}", [calm, beside])
     note(f"{name}, {system.name}: " + "; ".join(f"{title} {value:,.1f}" for title, value in figures.items()))
     return figures
@@ -78,7 +99,9 @@ def turn(bench: Bench, system: Kahuna, name: str) -> dict[str, float]:
 def measure(bench: Bench) -> None:
     given = bench.options
     servers.choose_client(bench, given.new, given.old)
-    protocols = sorted({"http" if each == "v1" else each for each in {given.greedy_protocol, given.modest_protocol} - {"native"}})
+    protocols = sorted(
+        {"http" if each == "v1" else each for each in {given.greedy_protocol, given.modest_protocol} - {"native"}}
+    )
     systems = [Kahuna(bench, name, program=getattr(given, name), protocols=protocols) for name in ("old", "new")]
     for system in systems:
         system.place_leaders()
@@ -88,6 +111,13 @@ def measure(bench: Bench) -> None:
     for name in given.loads:
         series = alternate(given.rounds, [partial(turn, bench, system, name) for system in systems])
         titles = list(series[0][0])
-        print_rows([[name, *titles], *([system.name, *(f"{statistics.median(each[title] for each in rounds):,.1f}" for title in titles)]
-                                       for system, rounds in zip(systems, series))])
+        print_rows(
+            [
+                [name, *titles],
+                *(
+                    [system.name, *(f"{statistics.median(each[title] for each in rounds):,.1f}" for title in titles)]
+                    for system, rounds in zip(systems, series)
+                ),
+            ]
+        )
         bench.results.figures[name] = {system.name: rounds for system, rounds in zip(systems, series)}

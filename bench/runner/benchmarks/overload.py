@@ -2,6 +2,7 @@
 
 The load is an open loop. Its puts fail after --timeout-seconds, and so new ones keep arriving.
 """
+
 import statistics
 import subprocess
 from argparse import ArgumentParser
@@ -30,8 +31,19 @@ def declare(parser: ArgumentParser) -> None:
 def puts(bench: Bench, system: Kahuna, size: str, in_flight: int, *flags: object) -> Generator:
     value_size, keys, _ = SIZES[size]
     pipeline = min(max(in_flight // CONNECTIONS, 1), PIPELINE_MAX)
-    load = kahuna_bench(bench.options, system, "put", "--connections", CONNECTIONS, "--pipeline", pipeline,
-                        *flags, keys=keys, value_size=value_size, prefix=f"{size}-")
+    load = kahuna_bench(
+        bench.options,
+        system,
+        "put",
+        "--connections",
+        CONNECTIONS,
+        "--pipeline",
+        pipeline,
+        *flags,
+        keys=keys,
+        value_size=value_size,
+        prefix=f"{size}-",
+    )
     command = list(load.command)
     command[command.index("--timeout") + 1] = bench.options.timeout_seconds
     load.command = command
@@ -47,15 +59,31 @@ def turn(bench: Bench, system: Kahuna, size: str) -> dict[str, float]:
     peak = puts(bench, system, size, SIZES[size][2]).drive(given.seconds, ramp)["ops_per_second"]
     rate = max(int(FACTOR * peak), 1)
     # The holder ends with its input, or when it loses the lock.
-    with background(given.program, "lock", "held", "--ttl", "3s", "--endpoints", system.endpoints["native"], "--", "cat",
-                    stdin=subprocess.PIPE) as holder:
+    with background(
+        given.program,
+        "lock",
+        "held",
+        "--ttl",
+        "3s",
+        "--endpoints",
+        system.endpoints["native"],
+        "--",
+        "cat",
+        stdin=subprocess.PIPE,
+    ) as holder:
         flood = puts(bench, system, size, int(rate * given.timeout_seconds), "--rate", rate).drive(given.seconds, ramp)
         holder.communicate()
     after = probe.drive(min(1, given.seconds), min(RECOVERY_S, given.seconds))
-    return {"peak, /s": peak, "successes, /s": flood["ops_per_second"], "ratio": quotient(flood["ops_per_second"], peak),
-            "refused, /s": flood["failed"] / given.seconds, "unknown, /s": flood["unknown"] / given.seconds,
-            "generator, cores": flood["client_cpu_seconds"] / given.seconds, "lost locks": holder.returncode != 0,
-            "latency after, times": quotient(after["latency_us"]["p50"], before["latency_us"]["p50"])}
+    return {
+        "peak, /s": peak,
+        "successes, /s": flood["ops_per_second"],
+        "ratio": quotient(flood["ops_per_second"], peak),
+        "refused, /s": flood["failed"] / given.seconds,
+        "unknown, /s": flood["unknown"] / given.seconds,
+        "generator, cores": flood["client_cpu_seconds"] / given.seconds,
+        "lost locks": holder.returncode != 0,
+        "latency after, times": quotient(after["latency_us"]["p50"], before["latency_us"]["p50"]),
+    }
 
 
 def measure(bench: Bench) -> None:

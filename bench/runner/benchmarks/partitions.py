@@ -3,6 +3,7 @@
 split: all puts go to one bucket. Prints the longest wait in 1.5 s around its split, beside 1.5 s without a split.
 grow: three nodes join three. Prints the latency before and meanwhile, and the nodes' bytes at the end.
 """
+
 import time
 from argparse import ArgumentParser
 
@@ -39,16 +40,25 @@ def split(bench: Bench, kahuna: Kahuna) -> None:
             time.sleep(1.4)
             kahuna.run("split", f"hot{bucket}/00005000")
             if generator.poll() is not None:
-                bench.results.warn(f"split {bucket + 1} has outlasted its load, so its pause may be longer than measured")
+                bench.results.warn(
+                    f"split {bucket + 1} has outlasted its load, so its pause may be longer than measured"
+                )
             around.append(report_of(generator))
     for name, reports in ("without a split", without), ("with a split", around):
         waits = Spread.of(each["latency_us"]["max"] / 1000 for each in reports)
-        bench.results.say(name, f"longest wait {waits:.1f} ms; {sum(each['operations'] for each in reports)} puts, "
-                          f"{bench.results.check_requests(name, reports)} failed", longest_ms=waits, rounds=reports)
+        bench.results.say(
+            name,
+            f"longest wait {waits:.1f} ms; {sum(each['operations'] for each in reports)} puts, "
+            f"{bench.results.check_requests(name, reports)} failed",
+            longest_ms=waits,
+            rounds=reports,
+        )
 
 
 def print_sizes(bench: Bench, name: str, sizes: list[int]) -> None:
-    bench.results.say(name, f"{[size >> 20 for size in sizes]} MiB; most / least {quotient(max(sizes), min(sizes)):.2f}", bytes=sizes)
+    bench.results.say(
+        name, f"{[size >> 20 for size in sizes]} MiB; most / least {quotient(max(sizes), min(sizes)):.2f}", bytes=sizes
+    )
 
 
 def grow(bench: Bench, kahuna: Kahuna) -> None:
@@ -72,8 +82,14 @@ def grow(bench: Bench, kahuna: Kahuna) -> None:
     bench.results.latencies("before", before)
     bench.results.latencies("during", during)
     p99, count = quotient(during["latency_us"]["p99"], before["latency_us"]["p99"]), len(survey["partitions"]) - 1
-    bench.results.say("growth", f"{'even' if calm else 'NOT even'} after {took:.0f} s, with {count} partitions; "
-                      f"p99 during / before {p99:.2f}", even=calm > 0, seconds=took, partitions=count, p99_ratio=p99)
+    bench.results.say(
+        "growth",
+        f"{'even' if calm else 'NOT even'} after {took:.0f} s, with {count} partitions; p99 during / before {p99:.2f}",
+        even=calm > 0,
+        seconds=took,
+        partitions=count,
+        p99_ratio=p99,
+    )
     print_sizes(bench, "replicas", sizes)
     bench.settle(kahuna, window_s=5)  # a compaction follows the last move
     print_sizes(bench, "files of the stores", [node["status"]["store_bytes"] for node in kahuna.json("status")])

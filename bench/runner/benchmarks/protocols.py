@@ -2,6 +2,7 @@
 
 `redis` is Kahuna's port for Redis clients. `redis-server` is a Redis that syncs each write, if one is installed.
 """
+
 import shutil
 from argparse import ArgumentParser
 
@@ -33,8 +34,19 @@ def measure(bench: Bench) -> None:
     if given.new:
         both = kahuna, servers.Kahuna(bench, "new", program=given.new, protocols=PORTS)
         for name in names:
-            bench.compare(f"{given.workload} by {name}", {each.name: kahuna_bench(given, each, given.workload, protocol=name) for each in both})
+            bench.compare(
+                f"{given.workload} by {name}",
+                {each.name: kahuna_bench(given, each, given.workload, protocol=name) for each in both},
+            )
     else:
-        systems = {name: servers.redis(bench, name, *servers.REDIS_SYNCS) if name == "redis-server" else kahuna for name in names}
-        bench.compare(given.workload, {name: kahuna_bench(given, system, given.workload, protocol=name.removesuffix("-server"))
-                                       for name, system in systems.items()})
+        systems = {
+            name: servers.redis(bench, name, *servers.REDIS_SYNCS) if name == "redis-server" else kahuna
+            for name in names
+        }
+        bench.compare(
+            given.workload,
+            {
+                name: kahuna_bench(given, system, given.workload, protocol=name.removesuffix("-server"))
+                for name, system in systems.items()
+            },
+        )

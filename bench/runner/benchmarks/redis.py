@@ -5,6 +5,7 @@ redis-benchmark the other commands. LPUSH and RPOP run together, by 32 connectio
 random scores to members that exist. So each collection keeps about its size. Each node and command has its own
 redis-benchmark: p50 is the median of theirs, and p99 the highest.
 """
+
 import csv
 import random
 import statistics
@@ -33,8 +34,12 @@ LIMITER = """
 def declare(parser: ArgumentParser) -> None:
     options.add_program(parser)
     parser.add_argument("--loads", type=options.some_of(LOADS), default=",".join(LOADS), help="(%(default)s)")
-    parser.add_argument("--size", type=options.count, default=1_000_000, help="elements of a large collection (%(default)s)")
-    parser.add_argument("--requests", type=options.count, help="of each load of redis-benchmark in each round, in place of --seconds")
+    parser.add_argument(
+        "--size", type=options.count, default=1_000_000, help="elements of a large collection (%(default)s)"
+    )
+    parser.add_argument(
+        "--requests", type=options.count, help="of each load of redis-benchmark in each round, in place of --seconds"
+    )
     options.add_rounds(parser, 4)
     options.add_servers(parser)
 
@@ -44,18 +49,42 @@ class Commands(Load):
 
     def __init__(self, kahuna: Kahuna, requests: int | None, numbers: int, *commands: str, depth: int = 1) -> None:
         super().__init__(kahuna, self._drive)
-        self.ports, self.requests, self.numbers, self.commands = kahuna.cluster.ports("redis"), requests, numbers, commands
+        self.ports, self.requests, self.numbers, self.commands = (
+            kahuna.cluster.ports("redis"),
+            requests,
+            numbers,
+            commands,
+        )
         self.depth = depth  # of the pipelines
         self.rate = 0.0  # of the last turn; redis-benchmark takes a count, and no duration
 
     def _share(self, command: str, node: int, requests: int) -> dict[str, float]:
         connections = len(range(node, CONNECTIONS // len(self.commands), len(self.ports)))
-        output = run("redis-benchmark", "-h", "127.0.0.1", "-p", self.ports[node], "-c", connections, "-r", self.numbers,
-                     "-n", requests, "-P", self.depth, "--csv", *command.split(), timeout_s=None).stdout
+        output = run(
+            "redis-benchmark",
+            "-h",
+            "127.0.0.1",
+            "-p",
+            self.ports[node],
+            "-c",
+            connections,
+            "-r",
+            self.numbers,
+            "-n",
+            requests,
+            "-P",
+            self.depth,
+            "--csv",
+            *command.split(),
+            timeout_s=None,
+        ).stdout
         row = next(csv.DictReader(output.splitlines()))
         # A closed loop's time follows from its latency. The reported rate is too coarse: runs end on a tick of 250 ms.
-        return {"seconds": requests * float(row["avg_latency_ms"]) / 1000 / connections / self.depth,
-                "p50": float(row["p50_latency_ms"]) * 1000, "p99": float(row["p99_latency_ms"]) * 1000}
+        return {
+            "seconds": requests * float(row["avg_latency_ms"]) / 1000 / connections / self.depth,
+            "p50": float(row["p50_latency_ms"]) * 1000,
+            "p99": float(row["p99_latency_ms"]) * 1000,
+        }
 
     def _drive(self, seconds: float, _: float) -> Report:
         with Client(self.ports[0]) as client:
@@ -63,17 +92,31 @@ class Commands(Load):
         busy, operations, shares = dict.fromkeys(self.commands, 0.0), 0, len(self.commands) * len(self.ports)
         rows: list[dict[str, float]] = []
         while not rows or (not self.requests and max(busy.values()) < seconds):
-            each = max(int(self.requests or 1.1 * self.rate * (seconds - max(busy.values()))) // shares, CONNECTIONS * self.depth)
+            each = max(
+                int(self.requests or 1.1 * self.rate * (seconds - max(busy.values()))) // shares,
+                CONNECTIONS * self.depth,
+            )
             with ThreadPoolExecutor(shares) as pool:
-                runs = {command: [pool.submit(self._share, command, node, each) for node in range(len(self.ports))] for command in busy}
+                runs = {
+                    command: [pool.submit(self._share, command, node, each) for node in range(len(self.ports))]
+                    for command in busy
+                }
             for command, its in runs.items():
                 rows += [share.result() for share in its]
                 busy[command] += max(share.result()["seconds"] for share in its)
             operations += each * shares
             self.rate = operations / max(busy.values())
-        return {"operations": operations, "seconds": max(busy.values()), "failed": 0, "unknown": 0,  # an error ends the program
-                "latency_us": {"p50": statistics.median(row["p50"] for row in rows), "p99": max(row["p99"] for row in rows)},
-                "rates": [operations / len(busy) / its for its in busy.values()]}
+        return {
+            "operations": operations,
+            "seconds": max(busy.values()),
+            "failed": 0,
+            "unknown": 0,  # an error ends the program
+            "latency_us": {
+                "p50": statistics.median(row["p50"] for row in rows),
+                "p99": max(row["p99"] for row in rows),
+            },
+            "rates": [operations / len(busy) / its for its in busy.values()],
+        }
 
 
 def fill(client: Client, size: int) -> None:
@@ -89,8 +132,13 @@ def compare(bench: Bench, names: list[str], loads: dict[str, Commands]) -> None:
     for index, name in enumerate(names):
         baseline, rates = ([sample.report["rates"][index] for sample in samples] for samples in series.values())
         share = ratio(rates, baseline)
-        bench.results.say(f"goal of {name}", f"{statistics.median(rates):,.0f} /s beside {statistics.median(baseline):,.0f} /s, "
-                          f"ratio {share:.2f}; {GOAL} is {'met' if share.median >= GOAL else 'missed'}", ratio=share, goal=GOAL)
+        bench.results.say(
+            f"goal of {name}",
+            f"{statistics.median(rates):,.0f} /s beside {statistics.median(baseline):,.0f} /s, "
+            f"ratio {share:.2f}; {GOAL} is {'met' if share.median >= GOAL else 'missed'}",
+            ratio=share,
+            goal=GOAL,
+        )
 
 
 def measure(bench: Bench) -> None:
@@ -108,13 +156,22 @@ def measure(bench: Bench) -> None:
         return Commands(kahuna, given.requests, numbers, *commands, depth=depth)
 
     def pipelined(workload: str, protocol: str = "native") -> Load:
-        return kahuna_bench(given, kahuna, workload, "--connections", CONNECTIONS, "--pipeline", DEPTH, protocol=protocol, keys=KEYS)
+        return kahuna_bench(
+            given, kahuna, workload, "--connections", CONNECTIONS, "--pipeline", DEPTH, protocol=protocol, keys=KEYS
+        )
 
     if "limiter" in given.loads:
-        compare(bench, ["limiter"], {"SET, 10,000 keys": load(KEYS, f"SET key:{RANDOM} 1"),
-                                     "limiter": load(1, f"EVALSHA {sha} 1 hot 60000")})
+        compare(
+            bench,
+            ["limiter"],
+            {"SET, 10,000 keys": load(KEYS, f"SET key:{RANDOM} 1"), "limiter": load(1, f"EVALSHA {sha} 1 hot 60000")},
+        )
     if "lists" in given.loads:
-        compare(bench, ["LPUSH", "RPOP"], {f"{n:,} elements": load(n, f"LPUSH list:{n} {RANDOM}", f"RPOP list:{n}") for n in sizes})
+        compare(
+            bench,
+            ["LPUSH", "RPOP"],
+            {f"{n:,} elements": load(n, f"LPUSH list:{n} {RANDOM}", f"RPOP list:{n}") for n in sizes},
+        )
     if "zadd" in given.loads:
         compare(bench, ["ZADD"], {f"{n:,} elements": load(n, f"ZADD zset:{n} {RANDOM} {RANDOM}") for n in sizes})
     writes = {"SET": pipelined("put", "redis"), "INCR": load(KEYS, f"INCR counter:{RANDOM}", depth=DEPTH)}
@@ -124,4 +181,6 @@ def measure(bench: Bench) -> None:
         bench.compare("pipelined reads", {"native get": pipelined("get"), "GET": pipelined("get", "redis")})
     if "mset" in given.loads:
         mset = "MSET" + f" key:{RANDOM} 1" * 10
-        bench.compare("MSET of ten keys", {"one at a time": load(KEYS, mset), "pipelined": load(KEYS, mset, depth=DEPTH)})
+        bench.compare(
+            "MSET of ten keys", {"one at a time": load(KEYS, mset), "pipelined": load(KEYS, mset, depth=DEPTH)}
+        )

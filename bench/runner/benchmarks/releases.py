@@ -2,6 +2,7 @@
 
 Each has one cluster of three nodes, and one client loads both. One binary against itself shows the noise of the machine.
 """
+
 import re
 from argparse import ArgumentParser
 
@@ -29,7 +30,9 @@ def declare(parser: ArgumentParser) -> None:
 
 def measure(bench: Bench) -> None:
     given = bench.options
-    cases = {title_of(workload, count): (workload, count) for workload in given.workloads for count in given.connections}
+    cases = {
+        title_of(workload, count): (workload, count) for workload in given.workloads for count in given.connections
+    }
     if not any(given.only in title for title in cases):
         raise options.Failure(f"--only matches none of: {'; '.join(cases)}")
     servers.choose_client(bench, given.client or given.new, given.old)

@@ -1,4 +1,5 @@
 """The shares of two greedy users, one with 2 connections and one with 200. Both have a backlog at all partitions."""
+
 import os
 import statistics
 import time
@@ -22,7 +23,12 @@ def declare(parser: ArgumentParser) -> None:
     options.add_program(parser)
     parser.add_argument("--in-flight", type=options.count, default=20_000, help="puts of each user (%(default)s)")
     parser.add_argument("--nodes", type=options.count, default=3, help="several nodes need TLS (%(default)s)")
-    parser.add_argument("--connect-seconds", type=options.number, default=10, help="the 200 connections begin so much earlier (%(default)s)")
+    parser.add_argument(
+        "--connect-seconds",
+        type=options.number,
+        default=10,
+        help="the 200 connections begin so much earlier (%(default)s)",
+    )
     options.add_keys(parser)
     options.add_rounds(parser, 3)
     options.add_servers(parser)
@@ -37,8 +43,16 @@ def measure(bench: Bench) -> None:
             with_tls(cluster)
         cluster.client_flags += ["--password-file", password, "--user", "root"]
 
-    system = Kahuna(bench, "Kahuna", "--root-password-file", password, "--audit-log", password.with_name("audit"),
-                    size=given.nodes, prepare=as_root)
+    system = Kahuna(
+        bench,
+        "Kahuna",
+        "--root-password-file",
+        password,
+        "--audit-log",
+        password.with_name("audit"),
+        size=given.nodes,
+        prepare=as_root,
+    )
     system.run("role", "add", "bench")
     system.run("role", "grant", "bench", "write", "bench-")
     for user in CONNECTIONS:
@@ -50,7 +64,15 @@ def measure(bench: Bench) -> None:
 
     def load_of(user: str) -> Generator:
         system.client_flags = [*system.client_flags[:-1], user]
-        return kahuna_bench(given, system, "put", "--connections", CONNECTIONS[user], "--pipeline", max(given.in_flight // CONNECTIONS[user], 1))
+        return kahuna_bench(
+            given,
+            system,
+            "put",
+            "--connections",
+            CONNECTIONS[user],
+            "--pipeline",
+            max(given.in_flight // CONNECTIONS[user], 1),
+        )
 
     rounds, ramp = [], min(RAMP_S, given.seconds)
     for _ in range(given.rounds):
@@ -60,7 +82,17 @@ def measure(bench: Bench) -> None:
             few = load_of("few").drive(given.seconds, ramp)
             many = report_of(generator)
         bench.results.check_requests("the two users", [few, many])
-        rounds.append({"2 connections, /s": few["ops_per_second"], "200 connections, /s": many["ops_per_second"],
-                       "ratio": quotient(many["ops_per_second"], few["ops_per_second"])})
-    print_rows([["", *rounds[0]], ["puts", *(f"{statistics.median(each[title] for each in rounds):,.2f}" for title in rounds[0])]])
+        rounds.append(
+            {
+                "2 connections, /s": few["ops_per_second"],
+                "200 connections, /s": many["ops_per_second"],
+                "ratio": quotient(many["ops_per_second"], few["ops_per_second"]),
+            }
+        )
+    print_rows(
+        [
+            ["", *rounds[0]],
+            ["puts", *(f"{statistics.median(each[title] for each in rounds):,.2f}" for title in rounds[0])],
+        ]
+    )
     bench.results.figures["puts"] = rounds

@@ -4,6 +4,7 @@ One node leads every partition, and gets SIGSTOP. Then one request of each kind 
 an error. The watches begin before the signal. The election has ended when the other nodes' metrics count all leaders again.
 The native requests are verbs, so their times include the start of a process.
 """
+
 import base64
 import contextlib
 import http.client
@@ -33,15 +34,21 @@ Round = dict[str, float]  # milliseconds since the signal
 def declare(parser: ArgumentParser) -> None:
     options.add_program(parser)
     parser.add_argument("--rounds", type=options.count, default=10, help="of each system (%(default)s)")
-    parser.add_argument("--partitions", type=options.count, default=1, help="with more, requests may end before the last election (1)")
+    parser.add_argument(
+        "--partitions", type=options.count, default=1, help="with more, requests may end before the last election (1)"
+    )
     parser.add_argument("--etcd", type=options.program, help="another etcd than the current one")
     options.add_servers(parser)
 
 
 def send(port: int, path: str, body: object = None) -> http.client.HTTPResponse:
     connection = http.client.HTTPConnection(HOST, port, timeout=TIMEOUT_S)
-    connection.request("POST" if body else "GET", path, json.dumps(body) if body else None,
-                       {"Content-Type": "application/json", "Connection": "close"})
+    connection.request(
+        "POST" if body else "GET",
+        path,
+        json.dumps(body) if body else None,
+        {"Content-Type": "application/json", "Connection": "close"},
+    )
     return connection.getresponse()
 
 
@@ -57,9 +64,12 @@ def metric(port: int, name: str) -> int:
 
 def grpc_put(port: int) -> bool:
     with socket.create_connection((HOST, port), TIMEOUT_S) as connection, connection.makefile("rb") as frames:
-        connection.sendall(http2.MAGIC + http2.frame(http2.SETTINGS, 0, 0)
-                           + http2.head(1, "POST", "/kahuna.v1.Keys/Put", content_type="application/grpc")
-                           + http2.frame(http2.DATA, http2.END_STREAM, 1, http2.message(http2.field(1, b"grpc"))))
+        connection.sendall(
+            http2.MAGIC
+            + http2.frame(http2.SETTINGS, 0, 0)
+            + http2.head(1, "POST", "/kahuna.v1.Keys/Put", content_type="application/grpc")
+            + http2.frame(http2.DATA, http2.END_STREAM, 1, http2.message(http2.field(1, b"grpc")))
+        )
         while head := frames.read(9):
             if head[3] == http2.DATA or (head[3] == http2.HEADERS and head[4] & http2.END_STREAM):
                 return head[3] == http2.DATA  # an error has only headers
@@ -75,14 +85,21 @@ def redis(port: int, *commands: str) -> object:
 def etcd_requests(bench: Bench, port: int) -> dict[str, Request]:
     events = bench.stack.enter_context(send(port, "/v3/watch", {"create_request": {"key": KEY}}))
     events.readline()
-    return {"etcd put": partial(post, port, "/v3/kv/put", key=KEY),
-            "etcd get": partial(post, port, "/v3/kv/range", key=KEY),
-            "etcd transaction": partial(post, port, "/v3/kv/txn", success=[{"request_put": {"key": KEY * 2}}]),
-            "etcd watch": lambda: b"mod_revision" in events.readline()}
+    return {
+        "etcd put": partial(post, port, "/v3/kv/put", key=KEY),
+        "etcd get": partial(post, port, "/v3/kv/range", key=KEY),
+        "etcd transaction": partial(post, port, "/v3/kv/txn", success=[{"request_put": {"key": KEY * 2}}]),
+        "etcd watch": lambda: b"mod_revision" in events.readline(),
+    }
 
 
 def silence(leader: Process, is_elected: Request, requests: Mapping[str, Request]) -> Round:
-    wait = partial(until, timeout_s=TIMEOUT_S, interval_s_max=POLL_S, ignoring=(OSError, ProcessError, resp.ErrorReply, resp.Unanswered))
+    wait = partial(
+        until,
+        timeout_s=TIMEOUT_S,
+        interval_s_max=POLL_S,
+        ignoring=(OSError, ProcessError, resp.ErrorReply, resp.Unanswered),
+    )
     every = {"election": is_elected, **requests}
 
     def timed(name: str) -> float:
@@ -111,9 +128,13 @@ def kahuna_round(bench: Bench, kahuna: servers.Kahuna) -> Round:
         "Redis SET": partial(redis, ports["redis"], "SET redis v"),
         "Redis transaction": partial(redis, ports["redis"], "MULTI", "INCR a/n", "INCR b/n", "EXEC"),
         "Redis script": partial(redis, ports["redis"], "EVAL return(redis.call('incr',KEYS[1])) 1 script"),
-        **etcd_requests(bench, ports["etcd"])}
-    return silence(leader, lambda: sum(metric(node.ports["http"], 'kahuna_partitions{role="leader"}') for node in others) >= groups,
-                   requests)
+        **etcd_requests(bench, ports["etcd"]),
+    }
+    return silence(
+        leader,
+        lambda: sum(metric(node.ports["http"], 'kahuna_partitions{role="leader"}') for node in others) >= groups,
+        requests,
+    )
 
 
 def etcd_round(bench: Bench, members: Mapping[int, Process]) -> Round:
@@ -133,15 +154,32 @@ def report(bench: Bench, name: str, play: Callable[[], Round]) -> None:
         with bench.scope():
             rounds.append(play())
     bench.results.figures[name] = rounds
-    print_rows([[f"{name}, ms", "after the signal: median", "longest", "after the election: median", "longest"],
-                *([kind, *cells([each[kind] for each in rounds]), *cells([each[kind] - each["election"] for each in rounds])]
-                  for kind in rounds[0])])
+    print_rows(
+        [
+            [f"{name}, ms", "after the signal: median", "longest", "after the election: median", "longest"],
+            *(
+                [
+                    kind,
+                    *cells([each[kind] for each in rounds]),
+                    *cells([each[kind] - each["election"] for each in rounds]),
+                ]
+                for kind in rounds[0]
+            ),
+        ]
+    )
 
 
 def measure(bench: Bench) -> None:
     with bench.scope():
-        kahuna = servers.Kahuna(bench, "Kahuna", "--partitions", bench.options.partitions, "--balance", "off",
-                                protocols=["http", "redis", "etcd"])
+        kahuna = servers.Kahuna(
+            bench,
+            "Kahuna",
+            "--partitions",
+            bench.options.partitions,
+            "--balance",
+            "off",
+            protocols=["http", "redis", "etcd"],
+        )
         report(bench, kahuna.name, partial(kahuna_round, bench, kahuna))
     etcd = servers.etcd(bench)
     ports = [int(each.rpartition(":")[2]) for each in etcd.endpoints["etcd"].split(",")]

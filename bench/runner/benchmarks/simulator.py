@@ -3,6 +3,7 @@
 Both binaries run three nodes under a steady load, with no faults but delays. Under the default faults a seed means
 another run in another version, and most of its time goes to recoveries.
 """
+
 import re
 import statistics
 from argparse import ArgumentParser
@@ -15,9 +16,28 @@ from .. import options
 from ..bench import Bench
 from ..rounds import Spread, alternate, quotient, ratio
 
-WORKLOADS = ["register", "expiry", "listings", "leases", "locks", "sequences", "watches", "bank", "append", "scripts", "etcd"]
-STEADY = ["--faults", "delay", "--spec", ("rate=1000,time=10s,nodes=3,groups=4,keys=100,clients=8,loops=1,engine=memory,"
-                                          "door=native,secure=off,bursts=off,lulls=off")]
+WORKLOADS = [
+    "register",
+    "expiry",
+    "listings",
+    "leases",
+    "locks",
+    "sequences",
+    "watches",
+    "bank",
+    "append",
+    "scripts",
+    "etcd",
+]
+STEADY = [
+    "--faults",
+    "delay",
+    "--spec",
+    (
+        "rate=1000,time=10s,nodes=3,groups=4,keys=100,clients=8,loops=1,engine=memory,"
+        "door=native,secure=off,bursts=off,lulls=off"
+    ),
+]
 
 
 def declare(parser: ArgumentParser) -> None:
@@ -39,8 +59,14 @@ def rate_of(program: Path, workload: str, seeds: int) -> float:
 def measure(bench: Bench) -> None:
     given, ratios = bench.options, []
     for workload in given.workloads:
-        old, new = alternate(given.rounds, [partial(rate_of, each, workload, given.seeds) for each in (given.old, given.new)])
+        old, new = alternate(
+            given.rounds, [partial(rate_of, each, workload, given.seeds) for each in (given.old, given.new)]
+        )
         ratios.append(ratio(new, old).median)
-        bench.results.say(workload, f"old {statistics.median(old):,.0f}, new {statistics.median(new):,.0f}, "
-                          f"new / old {ratio(new, old):.2f}", old=old, new=new)
+        bench.results.say(
+            workload,
+            f"old {statistics.median(old):,.0f}, new {statistics.median(new):,.0f}, new / old {ratio(new, old):.2f}",
+            old=old,
+            new=new,
+        )
     bench.results.say("median of the workloads", f"{Spread.of(ratios):.2f}", ratio=Spread.of(ratios))

@@ -3,6 +3,7 @@
 n1 is paused but never restarted, so it shows a leak. The other nodes are also stopped and killed.
 The table has the medians of each quarter of the run. Deleted keys stay on the disk for a day: see `bench/run week`.
 """
+
 import itertools
 import random
 import signal
@@ -24,7 +25,13 @@ from ..results import note, print_rows
 from ..servers import Kahuna
 
 FAULT_S, PROBES = 3, 9
-FAULTS = (1, signal.SIGKILL), (0, signal.SIGSTOP), (2, signal.SIGTERM), (1, signal.SIGSTOP), (2, signal.SIGKILL)  # by node
+FAULTS = (
+    (1, signal.SIGKILL),
+    (0, signal.SIGSTOP),
+    (2, signal.SIGTERM),
+    (1, signal.SIGSTOP),
+    (2, signal.SIGKILL),
+)  # by node
 
 
 def declare(parser: ArgumentParser) -> None:
@@ -74,19 +81,37 @@ def median_ms(request: Callable[[], object]) -> float:
 def sample(cluster: Cluster) -> dict[str, float]:
     with Session(HOST, cluster.nodes[0].ports) as session:
         metrics = session.metrics()
-        return {"memory of n1, MiB": cluster.nodes[0].memory_mib(),
-                "its caches and buffers, MiB": sum(value for name, value in metrics.items() if name.startswith("kahuna_memory_bytes")) / 2**20,
-                "its descriptors": metrics["process_open_fds"],
-                "its store, MiB": metrics["kahuna_store_bytes"] / 2**20,
-                "SET, ms": median_ms(lambda: session.redis("SET", new_name(), 1, "EX", 1)),
-                "KEYS, ms": median_ms(lambda: session.redis("KEYS", "session:*")),
-                "list of locks, ms": median_ms(lambda: cluster.run("locks")),
-                "scan of a bucket, ms": median_ms(lambda: session.call("/kahuna.v1.Transactions/Read", range={"bucket": "workers"}))}
+        return {
+            "memory of n1, MiB": cluster.nodes[0].memory_mib(),
+            "its caches and buffers, MiB": sum(
+                value for name, value in metrics.items() if name.startswith("kahuna_memory_bytes")
+            )
+            / 2**20,
+            "its descriptors": metrics["process_open_fds"],
+            "its store, MiB": metrics["kahuna_store_bytes"] / 2**20,
+            "SET, ms": median_ms(lambda: session.redis("SET", new_name(), 1, "EX", 1)),
+            "KEYS, ms": median_ms(lambda: session.redis("KEYS", "session:*")),
+            "list of locks, ms": median_ms(lambda: cluster.run("locks")),
+            "scan of a bucket, ms": median_ms(
+                lambda: session.call("/kahuna.v1.Transactions/Read", range={"bucket": "workers"})
+            ),
+        }
 
 
 def measure(bench: Bench) -> None:
-    cluster = Kahuna(bench, "Kahuna", "--memory-mib", 256, "--retention-s", 10, "--etcd-history", 10, "--partitions", 4,
-                     protocols=["http", "redis", "etcd"]).cluster
+    cluster = Kahuna(
+        bench,
+        "Kahuna",
+        "--memory-mib",
+        256,
+        "--retention-s",
+        10,
+        "--etcd-history",
+        10,
+        "--partitions",
+        4,
+        protocols=["http", "redis", "etcd"],
+    ).cluster
     samples, stop, began = [], threading.Event(), time.monotonic()
     with ThreadPoolExecutor(len(STEPS_PER_S)) as pool:
         loads = {step.__name__: pool.submit(repeat, cluster, step, stop) for step in STEPS_PER_S}
@@ -103,6 +128,12 @@ def measure(bench: Bench) -> None:
         bench.results.say(name, str(dict(load.result().most_common(5))), **load.result())
     bench.results.figures["minutes"] = samples
     spans = list(itertools.pairwise(sorted({len(samples) * quarter // 4 for quarter in range(5)})))
-    print_rows([["minutes", *(f"{first + 1} to {end}" for first, end in spans)],
-                *([name, *(f"{statistics.median(each[name] for each in samples[first:end]):.1f}" for first, end in spans)]
-                  for name in samples[0])])
+    print_rows(
+        [
+            ["minutes", *(f"{first + 1} to {end}" for first, end in spans)],
+            *(
+                [name, *(f"{statistics.median(each[name] for each in samples[first:end]):.1f}" for first, end in spans)]
+                for name in samples[0]
+            ),
+        ]
+    )

@@ -3,6 +3,7 @@
 Three clusters take turns, with 64 connections each: a plain one, one with TLS for clients and between nodes, and one with
 TLS and a user who has a password and a role on a prefix. --warmup covers the handshakes.
 """
+
 import os
 from argparse import ArgumentParser
 
@@ -34,11 +35,22 @@ def measure(bench: Bench) -> None:
 
     ports = ["redis" if given.protocol == "redis" else "http"]
     plain, tls = Kahuna(bench, "plain", protocols=ports), Kahuna(bench, "tls", protocols=ports, prepare=with_tls)
-    users = Kahuna(bench, "tls+users", "--root-password-file", password, "--audit-log", password.with_name("audit"),
-                   protocols=ports, prepare=with_users)
+    users = Kahuna(
+        bench,
+        "tls+users",
+        "--root-password-file",
+        password,
+        "--audit-log",
+        password.with_name("audit"),
+        protocols=ports,
+        prepare=with_users,
+    )
     users.run("user", "add", "bench", "--new-password-file", password)
     for change in "role add bench", "role grant bench write bench-", "user grant bench bench":
         users.run(*change.split())
     users.client_flags = ["bench" if flag == "root" else flag for flag in users.client_flags]
     for workload in given.workloads.split(","):
-        bench.compare(workload, {each.name: kahuna_bench(given, each, workload, protocol=given.protocol) for each in (plain, tls, users)})
+        bench.compare(
+            workload,
+            {each.name: kahuna_bench(given, each, workload, protocol=given.protocol) for each in (plain, tls, users)},
+        )

@@ -4,6 +4,7 @@ Each hour has some seconds of the load of `bench/run soak`, and every sixth a cr
 as long as in production. This load would need more than a week to fill the two stored buffers, of watch events and of results for retries,
 so both have a 128th of their size. The run fails if the last two days need a fifth more store than days 2 and 3.
 """
+
 import contextlib
 import io
 import os
@@ -33,8 +34,10 @@ def disk_use(nodes: list[str]) -> Hour:
     for node in nodes:
         with Session(node, PORTS) as session:
             every.append(session.metrics())
-    return (max(each["kahuna_store_bytes"] for each in every) / 2**20,
-            max(each["kahuna_disk_size_bytes"] - each["kahuna_disk_free_bytes"] for each in every) / 2**20)
+    return (
+        max(each["kahuna_store_bytes"] for each in every) / 2**20,
+        max(each["kahuna_disk_size_bytes"] - each["kahuna_disk_free_bytes"] for each in every) / 2**20,
+    )
 
 
 def simulate_hours(count: int, load_seconds: int) -> list[Hour]:
@@ -63,10 +66,20 @@ def simulate_hours(count: int, load_seconds: int) -> list[Hour]:
 def measure(bench: Bench) -> None:
     given = bench.options
     os.environ.update(KAHUNA_PROGRAM=str(given.program), KAHUNA_REPLAY=str(given.seed))  # a replay has no time limit
-    with contextlib.chdir(bench.directory()), contextlib.redirect_stdout(io.StringIO()):  # of the run's report and timeline
+    with (
+        contextlib.chdir(bench.directory()),
+        contextlib.redirect_stdout(io.StringIO()),
+    ):  # of the run's report and timeline
         hours = bench.results.figures["hours"] = simulate_hours(24 * given.days, given.load_seconds)
-    store, disk = ([statistics.mean(column[24 * day:24 * (day + 1)]) for day in range(given.days)] for column in zip(*hours))
-    print_rows([["mean of day", *(str(day + 1) for day in range(given.days))],
-                ["store, MiB", *(f"{each:.1f}" for each in store)], ["disk, MiB", *(f"{each:.1f}" for each in disk)]])
+    store, disk = (
+        [statistics.mean(column[24 * day : 24 * (day + 1)]) for day in range(given.days)] for column in zip(*hours)
+    )
+    print_rows(
+        [
+            ["mean of day", *(str(day + 1) for day in range(given.days))],
+            ["store, MiB", *(f"{each:.1f}" for each in store)],
+            ["disk, MiB", *(f"{each:.1f}" for each in disk)],
+        ]
+    )
     if given.days >= 5 and sum(store[-2:]) > GROWTH_MAX * sum(store[1:3]):
         raise options.Failure("the store does not level off")

@@ -109,7 +109,11 @@ const OUTAGES = {
       .connect();
     await redis.get('a');
     await sim.crash('n1', 60_000);
-    for (;;) await redis.get('a').catch((error) => assert.ok(error)).then(() => redis.get('a'));
+    for (;;)
+      await redis
+        .get('a')
+        .catch((error) => assert.ok(error))
+        .then(() => redis.get('a'));
   },
   async 'lost lock'() {
     const lock = await new Redlock([connect()]).lock('turn', 1000);
@@ -131,7 +135,8 @@ for (const [name, work] of Object.entries(OUTAGES))
 class SocketClosedConnectionError extends Error {}
 const MISTAKES = {
   WRONGTYPE: (redis) => redis.lpush('n', 1),
-  "the application's own": () => Promise.reject(new SocketClosedConnectionError("the application's own")),
+  "the application's own": () =>
+    Promise.reject(new SocketClosedConnectionError("the application's own")),
   'at least one redis server': () => new Redlock([]),
 };
 for (const [words, mistake] of Object.entries(MISTAKES))

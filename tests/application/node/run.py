@@ -60,9 +60,19 @@ def try_tutorial() -> None:
 
 
 def try_examples(client: pathlib.Path, seeds: str) -> None:
-    run(client / "node_modules/.bin/tsc", "--strict", "--skipLibCheck", "--module", "node16", "--target", "es2022",
-        "--esModuleInterop", "--typeRoots", client / "node_modules/@types",
-        shutil.copy(ROOT / "examples/bugs/bugs.test.mts", "."))
+    run(
+        client / "node_modules/.bin/tsc",
+        "--strict",
+        "--skipLibCheck",
+        "--module",
+        "node16",
+        "--target",
+        "es2022",
+        "--esModuleInterop",
+        "--typeRoots",
+        client / "node_modules/@types",
+        shutil.copy(ROOT / "examples/bugs/bugs.test.mts", "."),
+    )
     for story in "numbersAreUnique", "paysAtMostOnce":
         find_and_replay("node", f"--test-name-pattern=bug: {story}", "bugs.test.mjs")
     check_passes(seeds, "node", "--test-name-pattern=mended", "bugs.test.mjs", tests=2)

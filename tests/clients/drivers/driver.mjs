@@ -64,8 +64,10 @@ const commands = {
     events = (await db.watch(prefix, { prefix: true }))[Symbol.asyncIterator]();
   },
   async crowd(name, watches, waiters) {
-    for (let i = 0; i < Number(watches); i++) waits.push((await db.watch(name)).next().then(({ value }) => value.key));
-    for (let i = 0; i < Number(waiters); i++) waits.push(db.lock(name, { ttlMs: timeoutMs }).then((lock) => lock.release()));
+    for (let i = 0; i < Number(watches); i++)
+      waits.push((await db.watch(name)).next().then(({ value }) => value.key));
+    for (let i = 0; i < Number(waiters); i++)
+      waits.push(db.lock(name, { ttlMs: timeoutMs }).then((lock) => lock.release()));
   },
   gather: async () => (await Promise.all(waits.splice(0))).length,
   async event() {
@@ -85,6 +87,8 @@ const errors = {
 
 for await (const line of createInterface({ input: process.stdin })) {
   const [verb, ...words] = line.split('\t');
-  const answer = await commands[verb](...words).catch((error) => errors[error.constructor.name] ?? error);
+  const answer = await commands[verb](...words).catch(
+    (error) => errors[error.constructor.name] ?? error,
+  );
   console.log(String(answer ?? 'ok'));
 }

@@ -2,6 +2,7 @@
 
 The two faces differ only in what is awaited, so one set of commands drives both.
 """
+
 import asyncio
 import inspect
 import sys
@@ -118,6 +119,7 @@ class Driver:
 
     async def crowd(self, name: str, watches: str, waiters: str) -> None:
         """Starts watches of a key, and waiters for the lock of that name."""
+
         async def see(watch: kahuna.Watch) -> None:
             assert await result(watch.poll(None))
 
@@ -130,9 +132,13 @@ class Driver:
             with suppress(StopIteration):
                 work.send(None)
 
-        works = [see(await result(self.db.watch(name))) for _ in range(int(watches))] + [pass_lock() for _ in range(int(waiters))]
+        works = [see(await result(self.db.watch(name))) for _ in range(int(watches))] + [
+            pass_lock() for _ in range(int(waiters))
+        ]
         threads = ThreadPoolExecutor(len(works))
-        self.waits = asyncio.gather(*(each if IS_ASYNC else asyncio.wrap_future(threads.submit(blocking, each)) for each in works))
+        self.waits = asyncio.gather(
+            *(each if IS_ASYNC else asyncio.wrap_future(threads.submit(blocking, each)) for each in works)
+        )
 
     async def gather(self) -> int:
         return len(await self.waits)
@@ -142,8 +148,14 @@ class Driver:
         return f"{event.key}={event.text if event.type == 'put' else 'none'}"
 
 
-ERRORS = {kahuna.ConditionFailed: "failed", kahuna.ScriptError: "failed", kahuna.InvalidRequest: "invalid", kahuna.LockBusy: "busy",
-          kahuna.LockLost: "lost", kahuna.NotFound: "none"}
+ERRORS = {
+    kahuna.ConditionFailed: "failed",
+    kahuna.ScriptError: "failed",
+    kahuna.InvalidRequest: "invalid",
+    kahuna.LockBusy: "busy",
+    kahuna.LockLost: "lost",
+    kahuna.NotFound: "none",
+}
 
 
 async def main():

@@ -19,7 +19,9 @@ async function serve() {
   const limits = new LimitStore({ sendCommand: (...words) => client.sendCommand(words) });
   const sessions = new SessionStore({ client, prefix: 'myapp:' });
   const app = express();
-  app.get('/limited', rateLimit({ windowMs: 100_000, limit: 10, store: limits }), (_, response) => response.end());
+  app.get('/limited', rateLimit({ windowMs: 100_000, limit: 10, store: limits }), (_, response) =>
+    response.end(),
+  );
   app.use(session({ store: sessions, resave: false, saveUninitialized: false, secret: 'checks' }));
   app.get('/visit', (request, response) => {
     request.session.visits = (request.session.visits ?? 0) + 1;
@@ -29,7 +31,9 @@ async function serve() {
   const server = app.listen(0, '127.0.0.1');
   await once(server, 'listening');
   return {
-    client, limits, sessions,
+    client,
+    limits,
+    sessions,
     async get(page, headers) {
       const response = await fetch(`http://127.0.0.1:${server.address().port}${page}`, { headers });
       return { status: response.status, headers: response.headers, text: await response.text() };
@@ -42,8 +46,13 @@ async function serve() {
 }
 
 async function checkLimit(servers) {
-  const answers = await Promise.all(Array.from({ length: 30 }, (_, i) => servers[i % 2].get('/limited')));
-  assert.deepEqual(answers.map(({ status }) => status).sort(), [...Array(10).fill(200), ...Array(20).fill(429)]);
+  const answers = await Promise.all(
+    Array.from({ length: 30 }, (_, i) => servers[i % 2].get('/limited')),
+  );
+  assert.deepEqual(answers.map(({ status }) => status).sort(), [
+    ...Array(10).fill(200),
+    ...Array(20).fill(429),
+  ]);
   const wait = Number((await servers[0].get('/limited')).headers.get('retry-after'));
   assert.ok(wait > 0 && wait <= 100, `${wait} s`);
   await servers[0].limits.resetKey('127.0.0.1');
@@ -58,7 +67,7 @@ async function checkSessions([one, other]) {
   assert.equal((await other.get('/visit')).text, '1');
   const ids = await one.sessions.ids();
   assert.equal(ids.length, 2);
-  assert.ok(await one.client.ttl(`myapp:${ids[0]}`) > 86_000);
+  assert.ok((await one.client.ttl(`myapp:${ids[0]}`)) > 86_000);
   await one.get('/leave', headers);
   assert.equal((await other.get('/visit', headers)).text, '1');
   await one.sessions.clear();
@@ -71,4 +80,7 @@ async function main() {
   await checkSessions(servers);
   await Promise.all(servers.map((server) => server.close()));
 }
-main().catch((error) => { console.error(error); process.exit(1); });
+main().catch((error) => {
+  console.error(error);
+  process.exit(1);
+});

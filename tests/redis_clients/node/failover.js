@@ -9,7 +9,12 @@ const { Redis } = createRequire(path.resolve(folder) + path.sep)('ioredis');
 
 async function main() {
   const sentinels = ports.map((port) => ({ host, port: Number(port) }));
-  const redis = new Redis({ sentinels, name: 'mymaster', failoverDetector: true, sentinelCommandTimeout: 3000 });
+  const redis = new Redis({
+    sentinels,
+    name: 'mymaster',
+    failoverDetector: true,
+    sentinelCommandTimeout: 3000,
+  });
   redis.on('error', (error) => console.log(error.message));
   for (;;) {
     console.log(await redis.incr('ioredis').then((count) => `count ${count}`, String));

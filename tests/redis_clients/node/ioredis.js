@@ -31,15 +31,21 @@ async function checkPipeline(client) {
   const pipeline = client.pipeline();
   for (let i = 0; i < 100; i++) pipeline.set(`io:p:${i}`, i).get(`io:p:${i}`);
   const answers = await pipeline.exec();
-  answers.forEach(([error, value], i) => assert.deepEqual([error, value], [null, i % 2 ? String((i - 1) / 2) : 'OK']));
+  answers.forEach(([error, value], i) =>
+    assert.deepEqual([error, value], [null, i % 2 ? String((i - 1) / 2) : 'OK']),
+  );
   const found = new Set();
-  for await (const keys of client.scanStream({ match: 'io:p:*', count: 9 })) keys.forEach((key) => found.add(key));
+  for await (const keys of client.scanStream({ match: 'io:p:*', count: 9 }))
+    keys.forEach((key) => found.add(key));
   assert.equal(found.size, 100);
 }
 
 async function checkTransaction(client, other) {
   await client.set('io:t', 1);
-  assert.deepEqual(await client.multi().incr('io:t').get('io:t').exec(), [[null, 2], [null, '2']]);
+  assert.deepEqual(await client.multi().incr('io:t').get('io:t').exec(), [
+    [null, 2],
+    [null, '2'],
+  ]);
   await client.watch('io:t');
   await other.set('io:t', 'changed');
   assert.equal(await client.multi().set('io:t', 'lost').exec(), null);
@@ -60,7 +66,7 @@ async function checkRedlock(client, other) {
   const taken = await mine.lock(['io:lock:1', 'io:lock:2'], 500_000);
   await assert.rejects(others.lock('io:lock:2', 500_000), { name: 'LockError' });
   const extended = await taken.extend(2_000_000);
-  assert.ok(await client.pttl('io:lock:2') > 1_000_000);
+  assert.ok((await client.pttl('io:lock:2')) > 1_000_000);
   await extended.unlock();
   await assert.rejects(extended.unlock(), { name: 'LockError' });
   await (await others.lock('io:lock:2', 500_000)).unlock();
@@ -78,4 +84,7 @@ async function main() {
   assert.equal(await client.quit(), 'OK');
   other.disconnect();
 }
-main().catch((error) => { console.error(error); process.exit(1); });
+main().catch((error) => {
+  console.error(error);
+  process.exit(1);
+});

@@ -22,8 +22,12 @@ async function admits(limiter, user) {
 }
 
 async function checkLimiter(clients) {
-  const limiters = clients.map((storeClient) => new RateLimiterRedis({ storeClient, points: 10, duration: 100 }));
-  const answers = await Promise.all(Array.from({ length: 40 }, (_, i) => admits(limiters[i % 2], 'ann')));
+  const limiters = clients.map(
+    (storeClient) => new RateLimiterRedis({ storeClient, points: 10, duration: 100 }),
+  );
+  const answers = await Promise.all(
+    Array.from({ length: 40 }, (_, i) => admits(limiters[i % 2], 'ann')),
+  );
   assert.equal(answers.filter(Boolean).length, 10);
   const { consumedPoints, msBeforeNext } = await limiters[0].get('ann');
   assert.equal(consumedPoints, 40);
@@ -42,7 +46,9 @@ async function checkLimiter(clients) {
 // `newLock` makes locks of which `limit` can be held at once.
 async function checkLock(clients, limit, newLock) {
   const timeouts = { lockTimeout: 500_000, acquireTimeout: 100_000 };
-  const locks = Array.from({ length: 8 }, (_, i) => newLock(clients[i % 2], { ...timeouts, acquireAttemptsLimit: 1 }));
+  const locks = Array.from({ length: 8 }, (_, i) =>
+    newLock(clients[i % 2], { ...timeouts, acquireAttemptsLimit: 1 }),
+  );
   const taken = await Promise.all(locks.map((lock) => lock.tryAcquire()));
   const held = locks.filter((_, i) => taken[i]);
   assert.equal(held.length, limit);
@@ -63,4 +69,7 @@ async function main() {
   assert.equal(await clients[0].exists('mutex:rs', 'semaphore:rs'), 0);
   clients.forEach((client) => client.disconnect());
 }
-main().catch((error) => { console.error(error); process.exit(1); });
+main().catch((error) => {
+  console.error(error);
+  process.exit(1);
+});

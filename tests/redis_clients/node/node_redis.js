@@ -6,7 +6,9 @@ const path = require('node:path');
 const { setTimeout: sleep } = require('node:timers/promises');
 
 const [folder, host, port] = process.argv.slice(2);
-const { createClient, ErrorReply, WatchError } = createRequire(path.resolve(folder) + path.sep)('redis');
+const { createClient, ErrorReply, WatchError } = createRequire(path.resolve(folder) + path.sep)(
+  'redis',
+);
 
 async function checkKeys(client) {
   assert.equal(await client.ping(), 'PONG');
@@ -26,9 +28,13 @@ async function checkKeys(client) {
 async function checkPipeline(client) {
   const numbers = [...Array(100).keys()];
   await Promise.all(numbers.map((i) => client.set(`nr:p:${i}`, String(i))));
-  assert.deepEqual(await Promise.all(numbers.map((i) => client.get(`nr:p:${i}`))), numbers.map(String));
+  assert.deepEqual(
+    await Promise.all(numbers.map((i) => client.get(`nr:p:${i}`))),
+    numbers.map(String),
+  );
   const found = new Set();
-  for await (const keys of client.scanIterator({ MATCH: 'nr:p:*', COUNT: 9 })) keys.forEach((key) => found.add(key));
+  for await (const keys of client.scanIterator({ MATCH: 'nr:p:*', COUNT: 9 }))
+    keys.forEach((key) => found.add(key));
   assert.equal(found.size, 100);
 }
 
@@ -50,7 +56,10 @@ async function checkErrors(client) {
 
 async function main() {
   for (const RESP of [2, 3]) {
-    const client = createClient({ RESP, socket: { host, port: Number(port), reconnectStrategy: false } });
+    const client = createClient({
+      RESP,
+      socket: { host, port: Number(port), reconnectStrategy: false },
+    });
     const other = client.duplicate();
     await Promise.all([client.connect(), other.connect()]);
     await checkKeys(client);
@@ -61,4 +70,7 @@ async function main() {
     await other.close();
   }
 }
-main().catch((error) => { console.error(error); process.exit(1); });
+main().catch((error) => {
+  console.error(error);
+  process.exit(1);
+});

@@ -20,7 +20,9 @@ async function serve(room) {
   const subscriber = await publisher.duplicate().connect();
   const http = createServer().listen(0, '127.0.0.1');
   await next(http, 'listening');
-  const io = new Server(http, { adapter: createAdapter(publisher, subscriber, { requestsTimeout: 100_000 }) });
+  const io = new Server(http, {
+    adapter: createAdapter(publisher, subscriber, { requestsTimeout: 100_000 }),
+  });
   io.on('connection', (socket) => socket.join(room));
   const user = connect(`http://127.0.0.1:${http.address().port}`, { transports: ['websocket'] });
   const received = [];
@@ -30,7 +32,9 @@ async function serve(room) {
   // The adapter does not wait for its subscriptions.
   await subscriber.ping();
   return {
-    io, user, received,
+    io,
+    user,
+    received,
     async close() {
       user.close();
       await io.close();
@@ -51,10 +55,19 @@ async function main() {
   assert.deepEqual(red.received, numbers);
   assert.deepEqual(blue.received, [...numbers, bytes]);
   // These two wait for as many servers as PUBSUB NUMSUB counts.
-  assert.deepEqual((await blue.io.fetchSockets()).map(({ id }) => id).sort(), [red.user.id, blue.user.id].sort());
-  assert.deepEqual((await blue.io.timeout(100_000).emitWithAck('question')).sort(), ['blue', 'red']);
+  assert.deepEqual(
+    (await blue.io.fetchSockets()).map(({ id }) => id).sort(),
+    [red.user.id, blue.user.id].sort(),
+  );
+  assert.deepEqual((await blue.io.timeout(100_000).emitWithAck('question')).sort(), [
+    'blue',
+    'red',
+  ]);
   await red.close();
   await blue.close();
-  process.exit(0);  // The adapter keeps the timers of its requests running.
+  process.exit(0); // The adapter keeps the timers of its requests running.
 }
-main().catch((error) => { console.error(error); process.exit(1); });
+main().catch((error) => {
+  console.error(error);
+  process.exit(1);
+});

@@ -1,4 +1,5 @@
 """django-redis, in database 1."""
+
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
@@ -44,11 +45,15 @@ def check_clear() -> None:
     assert database_0.getdel(cache.make_key("a")) == b"stays"
 
 
-settings.configure(CACHES={"default": {
-    "BACKEND": "django_redis.cache.RedisCache",
-    "LOCATION": f"redis://{HOST}:{PORT}/1",
-    "OPTIONS": {"CLIENT_CLASS": "django_redis.client.DefaultClient"},
-}})
+settings.configure(
+    CACHES={
+        "default": {
+            "BACKEND": "django_redis.cache.RedisCache",
+            "LOCATION": f"redis://{HOST}:{PORT}/1",
+            "OPTIONS": {"CLIENT_CLASS": "django_redis.client.DefaultClient"},
+        }
+    }
+)
 check_values()
 check_counter()
 check_clear()

@@ -1,4 +1,5 @@
 """Celery, with the server as its broker and as the store of its results, and a worker in another process."""
+
 import os
 import pathlib
 import subprocess

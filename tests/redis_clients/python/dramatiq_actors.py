@@ -1,4 +1,5 @@
 """Dramatiq: messages, a delay, a retry, a dead letter and results."""
+
 import sys
 import time
 

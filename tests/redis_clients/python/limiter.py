@@ -1,4 +1,5 @@
 """Flask-Limiter, with a fixed and with a moving window."""
+
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor

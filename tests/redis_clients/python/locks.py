@@ -1,4 +1,5 @@
 """python-redis-lock, which waits with BLPOP, and pottery's lock and containers."""
+
 import sys
 import time
 from collections.abc import Callable

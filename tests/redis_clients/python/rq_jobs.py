@@ -1,4 +1,5 @@
 """RQ: 20 worker processes. Each result is an entry of a stream."""
+
 import logging
 import multiprocessing
 import os
@@ -24,7 +25,9 @@ def work(name: str) -> None:
 
 queue = Queue(f"jobs-{os.getpid()}", connection=Redis(HOST, PORT))
 jobs = queue.enqueue_many([Queue.prepare_data("operator.mul", (2, number)) for number in range(JOBS)])
-workers = [multiprocessing.get_context("fork").Process(target=work, args=(queue.name,), daemon=True) for _ in range(WORKERS)]
+workers = [
+    multiprocessing.get_context("fork").Process(target=work, args=(queue.name,), daemon=True) for _ in range(WORKERS)
+]
 for worker in workers:
     worker.start()
 for number, job in enumerate(jobs):

@@ -1,4 +1,5 @@
 """redis-py for failover.py."""
+
 import sys
 import time
 

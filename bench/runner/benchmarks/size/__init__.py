@@ -2,6 +2,7 @@
 
 bench/size/README.md describes the rows. The exit status is 1 if a goal is missed or a row fails.
 """
+
 import os
 from argparse import ArgumentParser
 from pathlib import Path
@@ -26,7 +27,11 @@ def declare(parser: ArgumentParser) -> None:
     add("--scale", type=float, default=1, help="factor for the numbers of keys (1)")
     add("--wait", type=options.duration, default=120, help="seconds for keys and files to go, at most (120)")
     add("--keep", type=Path, metavar="DIR", help="works in DIR, and keeps the loaded keys there")
-    add("--old", type=options.program, help=f"the binary of {RELEASE} (from $KAHUNA_RELEASED, or built from the history)")
+    add(
+        "--old",
+        type=options.program,
+        help=f"the binary of {RELEASE} (from $KAHUNA_RELEASED, or built from the history)",
+    )
     options.add_etcd(parser)
     options.add_rounds(parser, 3)
     options.add_servers(parser)

@@ -1,4 +1,5 @@
 """The table of figures beside their goals."""
+
 import math
 import statistics
 
@@ -32,7 +33,11 @@ class Goals:
         baselines, values = zip(*pairs, strict=True)
         its, goal = ratio(values, baselines), f"<= {most:.2g}" if most else f">= {least:.2g}" if least else ""
         met = not goal or (math.isfinite(its.median) and least <= its.median <= (most or math.inf))
-        cells = [name, *(show(statistics.median(each), unit) for each in (values, baselines)), f"{its if pairs[1:] else its.median:.2f}"]
+        cells = [
+            name,
+            *(show(statistics.median(each), unit) for each in (values, baselines)),
+            f"{its if pairs[1:] else its.median:.2f}",
+        ]
         self.add(cells, goal, met, values=values, baselines=baselines, unit=unit, ratio=its)
 
     def value(self, name: str, value: float, unit: str, most: float = 0) -> None:

@@ -1,4 +1,5 @@
 """Measures the rows of bench/size/README.md."""
+
 import contextlib
 import functools
 import itertools
@@ -80,7 +81,9 @@ class Size:
             self.bench.settle(node)
             yield node
 
-    def open_loop(self, node: Server, workload: str, keys: int, seconds: float = 3600) -> contextlib.AbstractContextManager[Child]:
+    def open_loop(
+        self, node: Server, workload: str, keys: int, seconds: float = 3600
+    ) -> contextlib.AbstractContextManager[Child]:
         """The slots suffice for a stall of a second, so one slow partition delays no other."""
         flags = "--connections=2", f"--pipeline={OPEN_LOOP_RATE // 2}", f"--rate={OPEN_LOOP_RATE}"
         return kahuna_bench(self.options, node, workload, *flags, keys=keys, prefix="user:").start(seconds, 0.5)
@@ -94,20 +97,31 @@ class Size:
         return time.monotonic() - began
 
     def row_rate(self) -> None:
-        self.rates("Kahuna", lambda name: servers.Kahuna(self.bench, name, protocols=["etcd"]),
-                   {"native": kahuna_bench, "by etcd's protocol": etcd_load}, least=0.8)
+        self.rates(
+            "Kahuna",
+            lambda name: servers.Kahuna(self.bench, name, protocols=["etcd"]),
+            {"native": kahuna_bench, "by etcd's protocol": etcd_load},
+            least=0.8,
+        )
         self.rates("etcd", lambda name: servers.etcd(self.bench, name), {"on etcd itself": etcd_load})
 
-    def rates(self, name: str, start: Callable[[str], System], protocols: dict[str, Callable[..., Load]], least: float = 0) -> None:
+    def rates(
+        self, name: str, start: Callable[[str], System], protocols: dict[str, Callable[..., Load]], least: float = 0
+    ) -> None:
         with self.bench.scope():
             systems = {keys: start(f"{name} with {keys:,} keys") for keys in (self.few, self.million)}
             for (keys, system), load in itertools.product(systems.items(), protocols.values()):
                 self.bench.fill(load(self.options, system, "get", keys=keys))
             for workload, (protocol, load) in itertools.product(("get", "put"), protocols.items()):
                 title = f"{workload} {protocol}"
-                loads = {f"{keys:,} keys": load(self.options, system, workload, keys=keys) for keys, system in systems.items()}
+                loads = {
+                    f"{keys:,} keys": load(self.options, system, workload, keys=keys)
+                    for keys, system in systems.items()
+                }
                 few, many = (column(samples, "rate") for samples in self.bench.compare(title, loads).values())
-                self.table.ratio(f"rate: {title}, {self.million:,} keys / {self.few:,}", list(zip(few, many)), "/s", least=least)
+                self.table.ratio(
+                    f"rate: {title}, {self.million:,} keys / {self.few:,}", list(zip(few, many)), "/s", least=least
+                )
 
     def key_cost_us(self, node: Server, present: int, begin: int, end: int) -> float:
         """Loads up to `end` keys. Returns the processor time of each from `begin` on."""
@@ -282,7 +296,9 @@ class Size:
     def row_restart(self) -> None:
         times = []
         with self.big_node() as node:
-            puts = kahuna_bench(self.options, node, "put", "--connections=4", "--pipeline=256", keys=self.many, prefix="user:")
+            puts = kahuna_bench(
+                self.options, node, "put", "--connections=4", "--pipeline=256", keys=self.many, prefix="user:"
+            )
             for _ in range(self.options.rounds):
                 with puts.start(3600, 0):
                     time.sleep(2 * self.seconds)
@@ -300,7 +316,9 @@ class Size:
 
     def row_memory(self) -> None:
         with self.big_node(f"--memory-mib={MEMORY_MIB}") as node:
-            report = kahuna_bench(self.options, node, "mixed", "--pipeline=4", keys=self.many, prefix="user:").drive(10 * self.seconds, 1)
+            report = kahuna_bench(self.options, node, "mixed", "--pipeline=4", keys=self.many, prefix="user:").drive(
+                10 * self.seconds, 1
+            )
             if math.isinf(latency_ms(report, "max")):
                 raise Failure(f"requests have failed: {report}")
             name = f"memory: peak RSS under {report['ops_per_second']:,.0f} puts and gets a second"

@@ -1,4 +1,5 @@
 """A single node that takes millions of keys by Redis' protocol."""
+
 import contextlib
 import os
 import random
@@ -42,7 +43,9 @@ class Server(Kahuna):
             if source:
                 shutil.copytree(source, cluster.nodes[0].data, copy_function=link_or_copy)
 
-        super().__init__(bench, "old" if program else "Kahuna", *flags, program=program, size=1, protocols=["redis"], prepare=prepare)
+        super().__init__(
+            bench, "old" if program else "Kahuna", *flags, program=program, size=1, protocols=["redis"], prepare=prepare
+        )
         self.process = self.cluster.nodes[0]
         self.await_reads()
 
@@ -51,6 +54,7 @@ class Server(Kahuna):
 
     def await_reads(self) -> None:
         """Reads enough keys to reach each partition, with high probability."""
+
         def read() -> list[int]:
             with self.redis() as redis:
                 return [redis("EXISTS", key("user:", number)) for number in range(500)]

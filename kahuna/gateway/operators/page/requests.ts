@@ -1,7 +1,10 @@
 // The page's requests to its node.
 
 export class Refusal extends Error {
-  constructor(readonly status: number, body: string) {
+  constructor(
+    readonly status: number,
+    body: string,
+  ) {
     super(messageIn(body));
   }
 }
@@ -19,13 +22,16 @@ export type Whole = number | string;
 export async function exactly<Answer>(answer: Response): Promise<Answer> {
   const text = await answer.text();
   if (!answer.ok) throw new Refusal(answer.status, text);
-  return JSON.parse(text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|-?[\d.eE+-]+/g,
-    (token) => (/^-?\d{16,}$/.test(token) ? `"${token}"` : token))) as Answer;
+  return JSON.parse(
+    text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|-?[\d.eE+-]+/g, (token) =>
+      /^-?\d{16,}$/.test(token) ? `"${token}"` : token,
+    ),
+  ) as Answer;
 }
 export async function ask<Answer>(path: string, body: object): Promise<Answer> {
   // The second header shows the node that this page is its own, also behind a proxy that changes Host.
-  const headers = { "content-type": "application/json", "kahuna-dashboard": "1" };
-  return exactly(await fetch(path, { method: "POST", headers, body: JSON.stringify(body) }));
+  const headers = { 'content-type': 'application/json', 'kahuna-dashboard': '1' };
+  return exactly(await fetch(path, { method: 'POST', headers, body: JSON.stringify(body) }));
 }
 // A method of kahuna.v1, such as "Keys/Get".
 export function call<Answer>(method: string, body: object): Promise<Answer> {
