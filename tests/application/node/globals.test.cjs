@@ -14,7 +14,8 @@ describe('the shop', () => {
       simulate(async (sim) => {
         const buy = () => request(app).post(`/${use}`).send({ item: 'hat' });
         const buyers = [1, 2, 3].map(() => sim.spawn(buy));
-        sim.spawn(() => void Promise.reject(new Error('Connection is closed'))); // no failure
+        const outage = Object.assign(new Error('read ECONNRESET'), { code: 'ECONNRESET' });
+        sim.spawn(() => void Promise.reject(outage)); // no failure
         await sim.run();
         assert.ok(buyers.filter(({ result }) => result?.ok).length <= 1, 'the hat is sold twice');
       }),

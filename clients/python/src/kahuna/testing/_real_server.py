@@ -110,7 +110,8 @@ def _clock() -> float:
 def _free_addresses(count: int) -> list[str]:
     with ExitStack() as stack:
         sockets = [stack.enter_context(socket.create_server((_HOST, 0))) for _ in range(count)]
-        return [f"{_HOST}:{each.getsockname()[1]}" for each in sockets]
+        ports = [each.getsockname()[1] for each in sockets]
+    return [f"{_HOST}:{port}" for port in ports]
 
 
 def _is_ready(http: str) -> bool:

@@ -136,7 +136,8 @@ def _test_id(item: Any) -> str:
 def pytest_runtest_setup(item: Any) -> None:
     settings.test_id = lambda: _test_id(item)
     settings.show_progress = _Progress(item.config).show
-    settings.show_summary = lambda text: item.user_properties.append((_SUMMARY, text))
+    properties: list[tuple[str, object]] = item.user_properties
+    settings.show_summary = lambda text: properties.append((_SUMMARY, text))
 
 
 def _summarize(terminalreporter: Any) -> None:

@@ -175,7 +175,7 @@ def _run(
         _when_unlocked(thread, handle, timeout, partial(_take_write_lock, handle))
     was_open = handle.in_transaction
     try:
-        run = cursor.executemany if is_many else cursor.execute
+        run: Any = cursor.executemany if is_many else cursor.execute
         _when_unlocked(thread, handle, timeout, partial(run, statement.sql, parameters))
         result.rows += cursor.fetchmany(_ROWS_MAX) if statement.reads else cursor.fetchall()
     except Exception as error:

@@ -61,8 +61,9 @@ def replace_attribute(
     owner: type, name: str, get: Callable[..., Any], change: Callable[..., None] | None = None
 ) -> None:
     """Simulated threads call `get(thread, object)` and `change(thread, object, value)`."""
-    if not (original := vars(owner).get(name)):
+    if name not in vars(owner):
         return
+    original: Any = vars(owner)[name]
 
     def read(self: object) -> Any:
         return get(local.thread, self) if local.thread else original.__get__(self)
