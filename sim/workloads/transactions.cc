@@ -284,8 +284,10 @@ class TransactionsGenerator final : public Generator {
       return end(number, committed ? Result<>() : fail(committed.error()));
     }
     Transaction txn(its_client(), options);
-    if (const Result<> done = body(s, txn); !done)
+    if (const Result<> done = body(s, txn); !done) {
+      txn.give_up();
       return done.error().reason == Reason::kConflict ? end_in_conflict(number) : end(number, done);
+    }
     const auto committed = txn.commit(s);
     if (!committed) return end(number, fail(committed.error()));
     if (*committed) return end(number, {});
