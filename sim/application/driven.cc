@@ -8,7 +8,7 @@
 #include "kahuna/text/encoding.h"
 #include "sim/application/driver_link.h"
 #include "sim/application/process_link.h"
-#include "sim/application/wire_calls.h"
+#include "sim/application/protocols/wire_calls.h"
 
 namespace kahuna::sim {
 namespace {

@@ -4,7 +4,7 @@
 #include <fmt/core.h>
 #include <gtest/gtest.h>
 
-#include "sim/application/wire_calls.h"
+#include "sim/application/protocols/wire_calls.h"
 
 namespace kahuna::sim {
 

@@ -10,8 +10,8 @@
 #include <optional>
 #include <string_view>
 
-#include "sim/application/redis_knowledge.h"
-#include "sim/application/wire_protocol.h"
+#include "sim/application/protocols/redis_knowledge.h"
+#include "sim/application/protocols/wire_protocol.h"
 
 namespace kahuna::sim {
 

@@ -3,9 +3,9 @@
 #pragma once
 
 #include "sim/application/call.h"
-#include "sim/application/redis_command.h"
-#include "sim/application/redis_replies.h"
-#include "sim/application/redis_script.h"
+#include "sim/application/protocols/redis_command.h"
+#include "sim/application/protocols/redis_replies.h"
+#include "sim/application/protocols/redis_script.h"
 
 namespace kahuna::sim {
 

@@ -1,4 +1,4 @@
-#include "sim/application/redis_command.h"
+#include "sim/application/protocols/redis_command.h"
 
 #include <algorithm>
 #include <cctype>

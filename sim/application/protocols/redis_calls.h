@@ -8,8 +8,8 @@
 
 #include <memory>
 
-#include "sim/application/redis_knowledge.h"
-#include "sim/application/wire_protocol.h"
+#include "sim/application/protocols/redis_knowledge.h"
+#include "sim/application/protocols/wire_protocol.h"
 
 namespace kahuna::sim {
 

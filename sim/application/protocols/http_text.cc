@@ -1,9 +1,9 @@
-#include "sim/application/http_text.h"
+#include "sim/application/protocols/http_text.h"
 
 #include <algorithm>
 
 #include "sim/application/call_text.h"
-#include "sim/application/json_text.h"
+#include "sim/application/protocols/json_text.h"
 #include "sim/faults/spec.h"
 
 namespace kahuna::sim {

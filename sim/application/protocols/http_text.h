@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "sim/application/call.h"
-#include "sim/application/http_responses.h"
+#include "sim/application/protocols/http_responses.h"
 
 namespace kahuna::sim {
 

@@ -1,4 +1,4 @@
-#include "sim/application/redis_text.h"
+#include "sim/application/protocols/redis_text.h"
 
 #include <fmt/core.h>
 

@@ -1,4 +1,4 @@
-#include "sim/application/redis_replies.h"
+#include "sim/application/protocols/redis_replies.h"
 
 #include <fmt/core.h>
 

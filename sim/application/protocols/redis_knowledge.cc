@@ -1,4 +1,4 @@
-#include "sim/application/redis_knowledge.h"
+#include "sim/application/protocols/redis_knowledge.h"
 
 #include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/text/encoding.h"

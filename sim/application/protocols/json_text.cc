@@ -1,4 +1,4 @@
-#include "sim/application/json_text.h"
+#include "sim/application/protocols/json_text.h"
 
 #include <fmt/core.h>
 

@@ -1,10 +1,10 @@
-#include "sim/application/wire_calls.h"
+#include "sim/application/protocols/wire_calls.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "sim/application/http_calls.h"
-#include "sim/application/redis_calls.h"
+#include "sim/application/protocols/http_calls.h"
+#include "sim/application/protocols/redis_calls.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim {

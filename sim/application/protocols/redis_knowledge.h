@@ -6,9 +6,9 @@
 #include <optional>
 #include <string>
 
-#include "sim/application/redis_command.h"
-#include "sim/application/redis_replies.h"
-#include "sim/application/redis_script.h"
+#include "sim/application/protocols/redis_command.h"
+#include "sim/application/protocols/redis_replies.h"
+#include "sim/application/protocols/redis_script.h"
 
 namespace kahuna::sim {
 

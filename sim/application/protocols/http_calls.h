@@ -5,7 +5,7 @@
 
 #include <memory>
 
-#include "sim/application/wire_protocol.h"
+#include "sim/application/protocols/wire_protocol.h"
 
 namespace kahuna::sim {
 

@@ -1,4 +1,4 @@
-#include "sim/application/redis_calls.h"
+#include "sim/application/protocols/redis_calls.h"
 
 #include <fmt/core.h>
 
@@ -7,7 +7,7 @@
 #include <set>
 
 #include "kahuna/gateway/redis/protocol/reader.h"
-#include "sim/application/redis_text.h"
+#include "sim/application/protocols/redis_text.h"
 
 namespace kahuna::sim {
 namespace {

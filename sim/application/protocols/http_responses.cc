@@ -1,4 +1,4 @@
-#include "sim/application/http_responses.h"
+#include "sim/application/protocols/http_responses.h"
 
 #include <cctype>
 #include <charconv>

@@ -1,10 +1,10 @@
-#include "sim/application/redis_script.h"
+#include "sim/application/protocols/redis_script.h"
 
 #include <algorithm>
 #include <cctype>
 #include <set>
 
-#include "sim/application/redis_command.h"
+#include "sim/application/protocols/redis_command.h"
 
 namespace kahuna::sim {
 namespace {

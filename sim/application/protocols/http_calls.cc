@@ -1,9 +1,9 @@
-#include "sim/application/http_calls.h"
+#include "sim/application/protocols/http_calls.h"
 
 #include <deque>
 
 #include "net/codec/http/h1.h"
-#include "sim/application/http_text.h"
+#include "sim/application/protocols/http_text.h"
 
 namespace kahuna::sim {
 namespace {
