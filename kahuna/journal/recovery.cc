@@ -16,7 +16,7 @@ namespace {
 
 constexpr const char* kAdvice =
     "; nothing was changed. Keep this directory. If the other nodes serve all partitions, replace "
-    "this node; otherwise restore a backup (docs/repair.md)";
+    "this node; otherwise restore a backup (docs/guides/repair.md)";
 
 // What the first pass learns of one segment.
 struct Survey {

@@ -98,7 +98,7 @@ class KeyspaceUndo {
       case Refusal::kReplyLost: return fail(ErrorCode::kUnknown, subject + "has lost its answer");
       default:
         return fail(ErrorCode::kInvalid,
-                    subject + "refuses a write; docs/etcd.md lists its limits");
+                    subject + "refuses a write; docs/reference/etcd.md lists its limits");
     }
   }
 

@@ -318,7 +318,7 @@ TEST_F(Repair, OfAPartitionThatHasStopped) {
   ASSERT_TRUE(await([&] {
     return note(1).find(
                "1 partition has stopped: the running nodes have lost required data; see "
-               "docs/repair.md") != std::string::npos;
+               "docs/guides/repair.md") != std::string::npos;
   })) << note(1)
       << cluster_.log(1);
   // Either may have found out, and tells those who ask any of them.

@@ -104,9 +104,9 @@ constexpr Method instead(std::string_view grpc_prefix, std::string_view json_pre
 
 constexpr Method kRefusedMethods[] = {
     instead("/etcdserverpb.Maintenance/Downgrade", "maintenance/downgrade",
-            "use: kahuna backup, and see docs/upgrades.md"),
+            "use: kahuna backup, and see docs/guides/upgrades.md"),
     instead("/etcdserverpb.Cluster/Member", "cluster/member/", "use: kahuna members"),
-    instead("/", {}, "see docs/etcd.md")};
+    instead("/", {}, "see docs/reference/etcd.md")};
 
 }  // namespace
 

@@ -132,8 +132,9 @@ void remove(Suspend s, compat::Operations& operations, const KeysRequest& reques
 void refuse_type(http::Response& response, Type type, Reason cause) {
   switch (type) {
     case Type::kInvalidInput:
-      return refuse(response, 400, cause,
-                    "the key or its value is not allowed: see the limits in docs/limits.md");
+      return refuse(
+          response, 400, cause,
+          "the key or its value is not allowed: see the limits in docs/reference/limits.md");
     case Type::kDoesNotExist:
       return refuse(response, 404, "there is no such key", {{"cache-control", "no-cache"}});
     case Type::kRetry:

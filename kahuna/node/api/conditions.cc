@@ -65,7 +65,7 @@ void add_disk_conditions(const Health& health, ConditionList& list) {
             .failed_check = kLeaderCheck});
   const std::string make_room =
       "enlarge the disk, remove other files, or delete keys, whose room returns after the "
-      "retention and after the end of 'kahuna holds' (docs/operations.md#full-disks)";
+      "retention and after the end of 'kahuna holds' (docs/guides/disk-space.md)";
   list.add(health.is_disk_full,
            {.name = "disk_full",
             .text = "disk full: the " + placement::bytes_text(health.disk_free_bytes) +
@@ -85,21 +85,22 @@ void add_replica_conditions(const Health& health, ConditionList& list) {
                                 .text = with_unit(health.stopped, "partition") +
                                         (health.stopped == 1 ? " has" : " have") +
                                         " stopped: the running nodes have lost required data",
-                                .advice = "see docs/repair.md, and start all nodes",
+                                .advice = "see docs/guides/repair.md, and start all nodes",
                                 .is_problem = true,
                                 .failed_check = kDamageCheck,
                                 .stays_ready = health.stopped < health.replicas});
   list.add(health.repairing > 0,
            {.name = "repairing",
             .text = "repairing the logs of " + with_unit(health.repairing, "partition"),
-            .advice = "start all nodes, and see docs/repair.md",
+            .advice = "start all nodes, and see docs/guides/repair.md",
             .is_problem = true});
-  list.add(health.differing > 0,
-           {.name = "replicas_differ",
-            .text = "the last scrub found different replicas in " +
-                    with_unit(health.differing, "partition"),
-            .advice = "'kahuna scrub' names the nodes; see docs/repair.md#replicas-that-differ",
-            .is_problem = true});
+  list.add(
+      health.differing > 0,
+      {.name = "replicas_differ",
+       .text =
+           "the last scrub found different replicas in " + with_unit(health.differing, "partition"),
+       .advice = "'kahuna scrub' names the nodes; see docs/guides/repair.md#replicas-that-differ",
+       .is_problem = true});
   const bool is_isolated = !health.reaches_majority || health.leaderless == health.replicas;
   const bool is_last_resort = !health.has_ready_peer && !health.has_just_started;
   list.add(health.leaderless > 0,
@@ -129,7 +130,7 @@ void add_clock_conditions(const Health& health, ConditionList& list) {
             .text = "the cluster's clock is " + rough_time(health.cluster_lead_ms) +
                     " ahead of its machines",
             .advice = "if their clocks are right, wait ten times as long, or take a backup and run "
-                      "'kahuna restore --reset-clock' (docs/backup.md)",
+                      "'kahuna restore --reset-clock' (docs/guides/disaster-recovery.md)",
             .is_of_cluster = true});
 }
 
@@ -151,7 +152,7 @@ void add_other_conditions(const Health& health, ConditionList& list) {
            {.name = "other_cluster",
             .text = health.other_cluster,
             .advice = "clients may reach both clusters: stop the nodes of the wrong one, and keep "
-                      "their directories (docs/membership.md#two-clusters)",
+                      "their directories (docs/guides/members.md#two-clusters)",
             .is_problem = true});
   list.add(health.full_quotas > 0,
            {.name = "quota_full",
@@ -173,7 +174,7 @@ void add_other_conditions(const Health& health, ConditionList& list) {
            {.name = "copy_refused",
             .text = "refused an earlier copy of " + health.refused_copies,
             .advice = "if that member serves, stop the clone that claims its name; otherwise it "
-                      "was rolled back: replace it (docs/repair.md)"});
+                      "was rolled back: replace it (docs/guides/repair.md)"});
   list.add(health.held_level > 0,
            {.name = "level_held",
             .text = "the level is held at " + std::to_string(health.held_level),

@@ -120,7 +120,7 @@ Error ProgressFile::taken_away(const std::string& how) const {
   return {ErrorCode::kRolledBack,
           "data directory " + disk_.native_path("") + " was " + how +
               " while this node ran, so its writes would be lost; start the node on the directory "
-              "that it had, or replace it (docs/repair.md#copies-of-a-directory)"};
+              "that it had, or replace it (docs/guides/repair.md#copies-of-a-directory)"};
 }
 
 }  // namespace kahuna::node

@@ -15,7 +15,7 @@ Error earlier_copy(const std::string& name) {
               "members remove " +
               name +
               "' and start the node on an empty directory; if no majority is left, keep all "
-              "directories for 'kahuna recover' (docs/repair.md#copies-of-a-directory)"};
+              "directories for 'kahuna recover' (docs/guides/repair.md#copies-of-a-directory)"};
 }
 
 Result<> ProgressKeeper::open(Suspend s, const Identity& identity, std::string name) {

@@ -13,7 +13,7 @@ Error lost_directory(ErrorCode code, const std::string& name) {
                     name +
                     "', then start this node again; otherwise fix --data or --name. "
                     "A removal needs a majority: if most directories are lost, restore a backup or "
-                    "run 'kahuna recover' (docs/operations.md#lost-quorum)"};
+                    "run 'kahuna recover' (docs/guides/disaster-recovery.md#lost-quorum)"};
 }
 
 }  // namespace

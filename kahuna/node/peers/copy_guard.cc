@@ -33,7 +33,7 @@ Result<> CopyGuard::check_own_directory(Suspend s, const Validator& validate_cer
               "member '" + context_.options.name + "' is running at " + to_string(old) +
                   ", so this data directory is a clone; to move the member, stop it "
                   "and then copy its directory; to make another cluster from a copy, use 'kahuna "
-                  "recover' (docs/repair.md#copies-of-a-directory)");
+                  "recover' (docs/guides/repair.md#copies-of-a-directory)");
 }
 
 size_t CopyGuard::listening_peers() const {

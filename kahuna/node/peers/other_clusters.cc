@@ -14,7 +14,7 @@ namespace {
 
 constexpr const char* kSecondMarker = "cluster.second";      // OTH2
 constexpr const char* kSeparateMarker = "cluster.separate";  // OTH3
-constexpr const char* kTwoClustersPage = " (docs/membership.md#two-clusters)";
+constexpr const char* kTwoClustersPage = " (docs/guides/members.md#two-clusters)";
 constexpr Duration kFounderProbeInterval = Duration::seconds(5);
 constexpr Duration kConflictShownFor = Duration::seconds(10);
 // A restore below this level may have left no record in meta.

@@ -130,7 +130,7 @@ std::string ReplicaComparison::describe(PartitionId id, Index index, const Hashe
     if (&side != sides.data()) text += " against";
     for (const std::string& name : names) text += (name == *names.begin() ? " " : ", ") + name;
   }
-  return text + "; see docs/repair.md#replicas-that-differ";
+  return text + "; see docs/guides/repair.md#replicas-that-differ";
 }
 
 }  // namespace kahuna::node
