@@ -54,19 +54,23 @@ class Timeline {
 
   // `recorded`: the end of any leader's last window. This leader's window starts empty there.
   void begin(Timestamp recorded, Time now) {
-    issued_ = end_ = std::max(recorded, kTimelineBegins);
+    issued_ = end_ = recorded_ = std::max(recorded, kTimelineBegins);
     reading_ = static_cast<int64_t>(millis_of(issued_)) * kNanosPerMilli;
     began_ = read_at_ = now;
     waits_ = false;
   }
   // The window's extension to `end` is durable.
-  void recorded(Timestamp end) { end_ = std::max(end_, end); }
+  void recorded(Timestamp end) {
+    end_ = std::max(end_, end);
+    recorded_ = end_;
+  }
 
   // Gives up the rest of the window, and returns its new end: the next leader can begin there.
   Timestamp close() { return end_ = Timestamp(issued_.value() + 2); }
-  // Whether the next leader would begin ahead of the wall clock.
+  // Whether the next leader would begin ahead of the wall clock. The write of a closed end may
+  // fail, so it counts only once begin() has read it.
   bool ends_after(WallTime wall) const {
-    return static_cast<int64_t>(millis_of(end_)) >= wall.nanos() / kNanosPerMilli;
+    return static_cast<int64_t>(millis_of(recorded_)) >= wall.nanos() / kNanosPerMilli;
   }
 
   // The next timestamp above `above`; nullopt: a longer window must be recorded first.
@@ -86,6 +90,7 @@ class Timeline {
   uint64_t window_millis() const;
 
   Timestamp issued_, end_;
+  Timestamp recorded_;   // the last end that is known to be durable
   Timestamp wanted_;     // the last requested timestamp
   int64_t reading_ = 0;  // nanoseconds since 1970, at read_at_
   WallTime wall_;        // at read_at_

@@ -71,8 +71,17 @@ TEST(Timeline, AClosedWindowEndsRightAboveTheLastTimestamp) {
   EXPECT_TRUE(timeline.ends_after(wall_at(kToday + 100)));
   const Timestamp end = timeline.close();
   EXPECT_EQ(end.value(), last.value() + 2);
-  EXPECT_FALSE(timeline.ends_after(wall_at(kToday + 100)));
   EXPECT_FALSE(timeline.issue(after(0), wall_at(kToday), {}).has_value());
+}
+
+TEST(Timeline, AWindowNeedsClosingUntilItsClosedEndWasRead) {
+  Timeline timeline;
+  timeline.begin({}, after(0));
+  issue(timeline, after(0), wall_at(kToday));
+  const Timestamp end = timeline.close();
+  EXPECT_TRUE(timeline.ends_after(wall_at(kToday + 100)));
+  timeline.begin(end, after(0));
+  EXPECT_FALSE(timeline.ends_after(wall_at(kToday + 100)));
 }
 
 TEST(Timeline, FarAheadOfTheWallClockItsWindowsGrowAndSlowWritesSuffice) {
