@@ -130,8 +130,7 @@ class SessionsModel {
                      .began = history_.size() - 1};
     if (open_[1 - slot]) open_[1 - slot]->is_alone = false;
     const Begin how{.coordinator_key = "c", .timeout_ms = 60'000, .is_optimistic = is_optimistic};
-    const End begun =
-        call([&](Suspend s) { return sessions_.begin(s, how, session.within.session); });
+    const End begun = sessions_.begin(how, session.within.session);
     RC_ASSERT(begun.type == Type::kSet);
     open_[slot] = std::move(session);
   }
@@ -319,9 +318,9 @@ struct OneClient : ::testing::Test {
     node.advance(Duration::seconds(1));
     EXPECT_TRUE(has_ended);
   }
-  SessionRef begin(Suspend s) {
+  SessionRef begin() {
     SessionRef within{.coordinator_key = "c", .operation_low = 1};
-    EXPECT_EQ(sessions.begin(s, {.coordinator_key = "c"}, within.session).type, Type::kSet);
+    EXPECT_EQ(sessions.begin({.coordinator_key = "c"}, within.session).type, Type::kSet);
     return within;
   }
 
@@ -333,7 +332,7 @@ struct OneClient : ::testing::Test {
 TEST_F(OneClient, AReaderOfAKeyThatChangesInEachSessionIsAbortedOnce) {
   run([&](Suspend s) {
     for (const Type expected : {Type::kAborted, Type::kCommitted, Type::kCommitted}) {
-      const SessionRef within = begin(s);
+      const SessionRef within = begin();
       for (const char* key : {"hot", "cold"})
         (void)sessions.read(s, {.key = key, .within = within}, false);
       node.write_now("hot", "value", /*ephemeral=*/false);
@@ -344,7 +343,7 @@ TEST_F(OneClient, AReaderOfAKeyThatChangesInEachSessionIsAbortedOnce) {
 
 TEST_F(OneClient, AnotherWriteUnderTheSameOperationIdIsRefused) {
   run([&](Suspend s) {
-    const SessionRef within = begin(s);
+    const SessionRef within = begin();
     EXPECT_EQ(sessions.set(s, {.key = "a", .value = "1", .within = within}).type, Type::kSet);
     EXPECT_EQ(sessions.set(s, {.key = "a", .value = "1", .within = within}).type, Type::kSet);
     EXPECT_EQ(sessions.set(s, {.key = "b", .value = "1", .within = within}).type, Type::kErrored);

@@ -88,21 +88,29 @@ struct RollBackCall {
   Reply run(Sessions& sessions, Suspend s) const { return sessions.roll_back(s, session, anchor); }
   static void each(auto& pack, auto& x) { pack(x.session, x.anchor); }
 };
-// Goes only from one loop of a node to its main loop.
+// Runs only on the main loop of its own node.
 struct BeginCall {
   using Reply = End;  // `committed` is the session
   Begin begin;
-  Reply run(Sessions& sessions, Suspend s) const {
+  Reply run(Sessions& sessions, Suspend) const {
     Moment session;
-    End end = sessions.begin(s, begin, session);
+    End end = sessions.begin(begin, session);
     end.committed = session;
     return end;
   }
   static void each(auto& pack, auto& x) { pack(x.begin); }
 };
+struct FindCall {
+  using Reply = Held;  // kGot if the node holds the session
+  SessionRef session;
+  Reply run(const Sessions& sessions, Suspend) const {
+    return {.type = sessions.holds(session) ? Type::kGot : Type::kDoesNotExist};
+  }
+  static void each(auto& pack, auto& x) { pack(x.session); }
+};
 // A call's index here is its number on the wire.
 using Calls = std::tuple<SetCall, ExtendCall, RemoveCall, ReadCall, BucketCall, RangeCall, LockCall,
-                         UnlockCall, CommitCall, RollBackCall, BeginCall>;
+                         UnlockCall, CommitCall, RollBackCall, BeginCall, FindCall>;
 
 template <class Call, size_t kPlace = 0>
 constexpr uint64_t number_of_call() {
@@ -149,16 +157,33 @@ Relay::~Relay() {
 template <class Call>
 typename Call::Reply Relay::execute(Suspend s, const Call& call) {
   using Reply = typename Call::Reply;
-  const int32_t number = node_of(call.within().session);
-  if (number == sessions_.own_number(s) && cluster_.service.view().loop() == 0)
-    return call.run(sessions_, s);
+  const NodeId node = node_holding(s, call.within());
   // A session cannot continue without its node. The outcome of a commit is unknown.
-  return send_call(s, number, call)
+  return send_call(s, node, call)
       .value_or(failed<Reply>(std::is_same_v<Reply, End> ? Type::kErrored : Type::kAborted));
 }
 
+NodeId Relay::node_holding(Suspend s, const SessionRef& within) {
+  const node::NodeView& view = cluster_.service.view();
+  if (view.loop() == 0 && sessions_.holds(within)) return view.self();
+  std::vector<NodeId> nodes = view.members();
+  std::erase_if(nodes, [number = node_of(within.session)](NodeId node) {
+    return Sessions::number_of_node(node) != number;
+  });
+  if (nodes.size() < 2) return nodes.empty() ? NodeId() : nodes.front();
+  NodeId likeliest = nodes.front();
+  for (const NodeId node : nodes) {
+    const std::optional<Held> found = send_call(s, node, FindCall{within});
+    if (found && found->type == Type::kGot) return node;
+    if (!found || found->type != Type::kDoesNotExist) likeliest = node;  // such as an older node
+  }
+  return likeliest;
+}
+
 template <class Call>
-std::optional<typename Call::Reply> Relay::send_call(Suspend s, int32_t number, const Call& call) {
+std::optional<typename Call::Reply> Relay::send_call(Suspend s, NodeId node, const Call& call) {
+  if (node == cluster_.service.view().self() && cluster_.service.view().loop() == 0)
+    return call.run(sessions_, s);
   Packer out;
   out(kPackVersion, number_of_call<Call>());
   Call::each(out, call);
@@ -166,8 +191,8 @@ std::optional<typename Call::Reply> Relay::send_call(Suspend s, int32_t number, 
   if constexpr (std::is_same_v<Call, RemoveCall>)  // it reads one key after the other
     if (call.all.size() > txn::kEntryKeysMax) timeout = Sessions::kTimeoutMax;
   const node::Response response = std::is_same_v<Call, CommitCall>
-                                      ? send_and_follow(s, number, out.bytes)
-                                      : send(s, number, std::move(out.bytes), timeout);
+                                      ? send_and_follow(s, node, out.bytes)
+                                      : send(s, node, std::move(out.bytes), timeout);
   // A full loop has not run the step, and the session goes on.
   if constexpr (!std::is_same_v<typename Call::Reply, End>)
     if (response.error.code == ErrorCode::kOverloaded)
@@ -179,21 +204,16 @@ std::optional<typename Call::Reply> Relay::send_call(Suspend s, int32_t number, 
 }
 
 End Relay::begin(Suspend s, const Begin& begin, Moment& session) {
-  if (cluster_.service.view().loop() == 0) return sessions_.begin(s, begin, session);
-  End end =
-      send_call(s, sessions_.own_number(s), BeginCall{begin}).value_or(End{.type = Type::kRetry});
+  if (!cluster_.service.view().is_open()) return {.type = Type::kRetry};
+  End end = send_call(s, cluster_.service.view().self(), BeginCall{begin})
+                .value_or(End{.type = Type::kRetry});
   session = std::exchange(end.committed, {});
   return end;
 }
 
-node::Response Relay::send(Suspend s, int32_t number, std::string bytes, Duration timeout) {
-  const auto found = [&] {
-    return std::find_if(nodes_.begin(), nodes_.end(),
-                        [&](uint64_t node) { return Sessions::number_of_node(node) == number; });
-  };
-  const bool is_own = number == sessions_.own_number(s);
-  if (!is_own && found() == nodes_.end()) nodes_ = sessions_.node_ids(s);
-  if (!is_own && found() == nodes_.end())
+node::Response Relay::send(Suspend s, NodeId node, std::string bytes, Duration timeout) {
+  const bool is_own = node == cluster_.service.view().self();
+  if (!node)
     return {
         .error = {ErrorCode::kUnavailable, "the session's node is not a member of the cluster"}};
   node::Request request;
@@ -204,19 +224,19 @@ node::Response Relay::send(Suspend s, int32_t number, std::string bytes, Duratio
   return await<node::Response>(s, [&](auto done) {
     auto pass = [done = std::move(done)](node::Response&& r) mutable { done(std::move(r)); };
     if (is_own) return cluster_.service.send_to_loop(0, std::move(request), std::move(pass));
-    cluster_.service.send_via(NodeId(*found()), std::move(request), std::move(pass));
+    cluster_.service.send_via(node, std::move(request), std::move(pass));
   });
 }
 
-node::Response Relay::send_and_follow(Suspend s, int32_t number, const std::string& bytes) {
+node::Response Relay::send_and_follow(Suspend s, NodeId node, const std::string& bytes) {
   constexpr Duration kPingTimeout = Duration::seconds(1);
   Clock& clock = *cluster_.host.clock;
   const Time last = cluster_.deadline() + txn::time_for(2 * txn::kKeysMax, txn::kBytesMax);
   for (;;) {
     const Time sent = clock.now();
-    node::Response response = send(s, number, bytes);
+    node::Response response = send(s, node, bytes);
     const bool has_timed_out = !response.ok() && clock.now() - sent >= kPingTimeout;
-    if (!has_timed_out || clock.now() >= last || !send(s, number, {}, kPingTimeout).ok())
+    if (!has_timed_out || clock.now() >= last || !send(s, node, {}, kPingTimeout).ok())
       return response;
   }
 }

@@ -30,20 +30,21 @@ class Relay {
  private:
   template <class Call>
   typename Call::Reply execute(Suspend s, const Call& call);
-  // None: the response was lost.
+  // None: no member has the session's number. If several have it, they are asked.
+  NodeId node_holding(Suspend s, const SessionRef& within);
+  // Runs the call at once if this loop holds the node's sessions. None: the response was lost.
   template <class Call>
-  std::optional<typename Call::Reply> send_call(Suspend s, int32_t number, const Call& call);
+  std::optional<typename Call::Reply> send_call(Suspend s, NodeId node, const Call& call);
   // If the session's node does not know the outcome, the anchor does.
   End resolve_outcome(Suspend s, const SessionRef& within, const std::string& anchor, End end);
-  node::Response send(Suspend s, int32_t number, std::string bytes, Duration timeout = {});
+  node::Response send(Suspend s, NodeId node, std::string bytes, Duration timeout = {});
   // A large commit outlasts a request. So it is sent again while its node answers (SS2).
-  node::Response send_and_follow(Suspend s, int32_t number, const std::string& bytes);
+  node::Response send_and_follow(Suspend s, NodeId node, const std::string& bytes);
   // Runs a request that another node has forwarded.
   std::string serve(Suspend s, std::string_view bytes);
 
   Cluster& cluster_;
   Sessions sessions_;
-  std::vector<uint64_t> nodes_;  // the members, cached
 };
 
 }  // namespace kahuna::gateway::compat

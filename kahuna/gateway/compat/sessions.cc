@@ -62,24 +62,13 @@ Sessions::~Sessions() = default;
 
 // --- the table ---
 
-std::vector<uint64_t> Sessions::node_ids(Suspend s) {
-  const node::NodeStatus status = cluster_.status(s);
-  std::vector<uint64_t> nodes{status.node.value()};
-  for (const auto& member : status.roster.members) nodes.push_back(member.node.value());
-  return nodes;
-}
-
-int32_t Sessions::own_number(Suspend s) {
-  if (own_number_ == 0) own_number_ = number_of_node(node_ids(s)[0]);
-  return own_number_;
-}
-
 Moment Sessions::next_id() {
   const int64_t ms = std::max(cluster_.wall_ms(), last_.ms);
   last_.counter = ms == last_.ms ? last_.counter + 1 : 1;
   last_.ms = ms;
   if (last_.counter > kSessionsAtOnceMax) last_ = {.ms = ms + 1, .counter = 1};
-  return make_session_id(own_number_, last_.ms, last_.counter, cluster_.service.view().watermark());
+  return make_session_id(number_of_node(cluster_.service.view().self()), last_.ms, last_.counter,
+                         cluster_.service.view().watermark());
 }
 
 void Sessions::note_end(const Moment& id, Session& session) {
@@ -150,7 +139,7 @@ Reply Sessions::execute(Suspend s, const SessionRef& within, Work work) {
 
 // --- the ends ---
 
-End Sessions::begin(Suspend s, const Begin& begin, Moment& session) {
+End Sessions::begin(const Begin& begin, Moment& session) {
   // An ended session keeps its coordinator key, and has no charge any more.
   if (begin.coordinator_key.empty() || begin.coordinator_key.size() > partition::kKeyBytesMax ||
       begin.timeout_ms < 0 || (begin.at && begin.validates_reads))
@@ -164,7 +153,6 @@ End Sessions::begin(Suspend s, const Begin& begin, Moment& session) {
   MemoryCharge charge(
       make_counted<MemoryAccount>(cluster_.service.budget(), MemoryAccount::Kind::kSession));
   if (!charge.take(kSessionBytes + begin.coordinator_key.size())) return {.type = Type::kRetry};
-  (void)own_number(s);
   sweep_.within(kSweep);
   session = next_id();
   sessions_.emplace(key_of(session),

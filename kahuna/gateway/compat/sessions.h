@@ -41,7 +41,7 @@ class Sessions {
   explicit Sessions(Cluster& cluster);
   ~Sessions();
 
-  End begin(Suspend s, const Begin& begin, Moment& session);
+  End begin(const Begin& begin, Moment& session);
   End commit(Suspend s, const SessionRef& within, const std::string& anchor);
   End roll_back(Suspend s, const SessionRef& within, const std::string& anchor);
   Held lock(Suspend s, const LockKeys& lock);
@@ -55,11 +55,11 @@ class Sessions {
   Page bucket(Suspend s, const Read& bucket);
   Page range(Suspend s, const Range& range);
 
-  // As it is in the ids of a node's sessions: 1 to 4095. Sessions are lost if two nodes of a cluster share one.
-  static int32_t number_of_node(uint64_t node) { return static_cast<int32_t>(node % 4095 + 1); }
-  int32_t own_number(Suspend s);
-  // This node first, then all members.
-  std::vector<uint64_t> node_ids(Suspend s);
+  bool holds(const SessionRef& within) const { return find(within) != nullptr; }
+  // As it is in the ids of a node's sessions: 1 to 4095. Two nodes of a cluster may share one.
+  static int32_t number_of_node(NodeId node) {
+    return static_cast<int32_t>((node.value() % 4095) + 1);
+  }
 
  private:
   using Shared = std::shared_ptr<Session>;
@@ -86,7 +86,6 @@ class Sessions {
   std::deque<std::pair<Id, Time>> ended_;
   Alarm sweep_;  // armed while a session has not ended
   Moment last_;  // session's id
-  int32_t own_number_ = 0;
   const std::shared_ptr<void> listed_;
 };
 
