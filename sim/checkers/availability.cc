@@ -84,11 +84,13 @@ bool waits_behind_expired_ids(const Failure& failure) {
 
 // Each open operation may be a transaction that is ahead in the queue of the same key.
 bool is_timeout_under_load(const Failure& failure) {
-  constexpr Duration kPausedClient = Duration::seconds(1);
+  // A session that its client has abandoned keeps its locks until its own timeout.
+  constexpr Duration kPausedClient = Duration::seconds(1), kLongestSession = Duration::seconds(3);
   if (!is_timeout(failure)) return false;
   const HealthyPeriod& period = failure.period;
   const Duration transaction = time_of_a_transaction(period);
-  if (failure.lasted() >= kPausedClient + period.stall + transaction * failure.load()) return false;
+  const Duration held = period.has_session_locks ? kLongestSession : kPausedClient;
+  if (failure.lasted() >= held + period.stall + transaction * failure.load()) return false;
   // Every wait ends a margin before the deadline, so only replication can still be under way.
   constexpr int64_t kStepsOfACommit = 4;
   return !failure.is(ErrorCode::kUnknown) ||

@@ -31,6 +31,16 @@ class Availability : public ::testing::Test {
   FailedRequest request{.request = "put k", .began = at(20'000), .timeout = Duration::seconds(10)};
 };
 
+TEST_F(Availability, AcceptsAShortTimeoutBehindTheLocksOfASession) {
+  request.timeout = Duration::seconds(2);
+  fails_after(2'000, ErrorCode::kTimeout);
+  EXPECT_FALSE(passes());
+  period.has_session_locks = true;
+  EXPECT_TRUE(passes());
+  fails_after(4'000, ErrorCode::kTimeout);
+  EXPECT_FALSE(passes());
+}
+
 TEST_F(Availability, RejectsEveryErrorOfEveryProtocol) {
   add_load(1);
   for (const Api api : {Api::kNative, Api::kRedis, Api::kEtcd, Api::kHttp}) {
