@@ -7,6 +7,8 @@
 #include <vector>
 
 #include "kahuna/node/admission/connections.h"
+#include "schemas/body.h"
+#include "schemas/txn_generated.h"
 #include "tests/node/manual_host.h"
 
 namespace kahuna::node {
@@ -228,6 +230,23 @@ TEST_F(AdmissionTest, ARenewalOvertakesItsConnectionAndAReleaseWaitsForALock) {
   EXPECT_FALSE(send(greedy, {.type = Type::kAcquire, .work_us = 10}));
   EXPECT_FALSE(send(greedy, {.type = Type::kRelease, .work_us = 10}));
   EXPECT_TRUE(send(greedy, {.type = Type::kRenewal, .work_us = 10}));
+}
+
+TEST(Demand, RenewalsAndReleasesOfATransactionsLocksAreUrgent) {
+  const auto type_of = [](bool releases, bool renews) {
+    Request request;
+    request.command.kind = partition::kTxnClaim;
+    request.command.body = make_body([&](auto& builder) {
+      txn::ClaimsBuilder claims(builder);
+      claims.add_releases(releases);
+      claims.add_renews(renews);
+      return claims.Finish();
+    });
+    return demand_of(request, 1).value_or(Demand()).type;
+  };
+  EXPECT_EQ(type_of(false, false), Type::kAcquire);
+  EXPECT_EQ(type_of(true, false), Type::kRelease);
+  EXPECT_EQ(type_of(false, true), Type::kRenewal);
 }
 
 TEST_F(AdmissionTest, StepsAndRetriesGoAheadOfTheirConnectionsNewRequests) {

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "schemas/body.h"
+#include "schemas/txn_generated.h"
+
 namespace kahuna::node {
 namespace {
 
@@ -31,6 +34,13 @@ size_t page_items(const Request& request) {
   return request.limit == 0 ? kUsualPageItems : std::min<size_t>(request.limit, kPageItemsMax);
 }
 
+// One kind of request takes, renews and releases the locks of a transaction.
+Type type_of_claim(std::string_view body) {
+  const auto claims = Body<txn::Claims>::read(body);
+  if (claims && (*claims)->renews()) return Type::kRenewal;
+  return claims && (*claims)->releases() ? Type::kRelease : Type::kAcquire;
+}
+
 std::optional<Demand> by_kind(const Request& request, size_t partitions, size_t bytes) {
   const bool is_small = bytes <= kUrgentBytesMax;
   switch (static_cast<RequestKind>(request.kind())) {
@@ -41,8 +51,10 @@ std::optional<Demand> by_kind(const Request& request, size_t partitions, size_t 
     case RequestKind::TxnUnlock:
       return demand(is_small ? Type::kRelease : Type::kCompound, kWriteMicros, bytes);
     case RequestKind::Lock: return demand(Type::kAcquire, 2 * kWriteMicros, bytes);
-    case RequestKind::TxnLock:
-    case RequestKind::TxnClaim: return demand(Type::kAcquire, kWriteMicros, bytes);
+    case RequestKind::TxnLock: return demand(Type::kAcquire, kWriteMicros, bytes);
+    case RequestKind::TxnClaim:
+      return demand(is_small ? type_of_claim(request.command.body) : Type::kAcquire, kWriteMicros,
+                    bytes);
     case RequestKind::Commit:
     case RequestKind::TxnStage:
     case RequestKind::Script: return compound(bytes);
@@ -82,7 +94,8 @@ std::optional<Demand> by_kind(const Request& request, size_t partitions, size_t 
   if (!found) return found;
   found->key = command.key;
   found->is_one_entry = (found->type == Type::kWrite || found->is_urgent()) && !request.ephemeral &&
-                        request.kind() != partition::kTxnUnlock;
+                        request.kind() != partition::kTxnUnlock &&
+                        request.kind() != partition::kTxnClaim;
   found->is_step = request.at < kFresh || request.age > kNoWait ||
                    request.kind() == partition::kCommit || request.kind() == partition::kTxnStage ||
                    request.kind() == partition::kTxnConfirm;
