@@ -41,6 +41,18 @@ TEST_F(Availability, AcceptsAShortTimeoutBehindTheLocksOfASession) {
   EXPECT_FALSE(passes());
 }
 
+TEST_F(Availability, AcceptsATimeoutWhileALoweredWindowRefusesOtherRequests) {
+  period.lowered.admission_window = true;
+  fails_after(10'000, ErrorCode::kTimeout);
+  EXPECT_FALSE(passes());
+  FailedRequest refused = request;
+  refused.error = {ErrorCode::kOverloaded, "the request has waited for too long"};
+  history.note_failure(refused);
+  EXPECT_TRUE(passes());
+  period.lowered.admission_window = false;
+  EXPECT_FALSE(passes());
+}
+
 TEST_F(Availability, RejectsEveryErrorOfEveryProtocol) {
   add_load(1);
   for (const Api api : {Api::kNative, Api::kRedis, Api::kEtcd, Api::kHttp}) {
