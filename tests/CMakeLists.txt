@@ -156,7 +156,7 @@ set(driver_tests_of_python application/run.py)
 set(driver_tests_of_typescript application/node/run.py)
 foreach(language python typescript)
   kahuna_command_test(application_${language} COMMAND ${driver_tests_of_${language}} ${server} ${scratch}/application-packages
-                      LABELS application WAITS SLOW TIMEOUT 1800 SECONDS 120 PACKAGES ${packages_of_${language}}
+                      LABELS application WAITS SLOW TIMEOUT 1800 SECONDS 200 PACKAGES ${packages_of_${language}}
                       COVERS clients/${language} examples/bugs sim/application tests/application docs/guides/test-python.md docs/guides/test-node.md)
 endforeach()
 add_executable(behaviours_driver clients/drivers/driver.cc)

@@ -49,7 +49,9 @@ def try_python(cache: pathlib.Path, seeds: str) -> None:
     pytest = sys.executable, "-m", "pytest", "-p", "kahuna.testing.plugin", "-W", "error", "--tb=short"
     for source in HERE / "failures.py", *HERE.glob("test_*.py"):
         shutil.copy(source, ".")
-    run(*pytest, *sorted(pathlib.Path().glob("test_*.py")))
+    # Each run forks the process and searches its objects, so a file gets only its own libraries.
+    for file in sorted(pathlib.Path().glob("test_*.py")):
+        run(*pytest, file)
     blocks = re.findall(r"```python\n(.*?)```", (ROOT / "docs/guides/test-python.md").read_text(), re.DOTALL)
     pathlib.Path("invoices.py").write_text(blocks[0])
     pathlib.Path("test_invoices.py").write_text(blocks[1])

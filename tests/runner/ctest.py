@@ -1,6 +1,6 @@
 """Lists and runs tests with ctest.
 
-Tests run in two pools. Those that wait for real servers overlap. Those that only compute get one slot for each processor and a low
+Quick unit tests run first. The others run in two pools. Those that wait for real servers overlap. Those that only compute get one slot for each processor and a low
 priority, so they use the time that the others leave.
 """
 
@@ -91,6 +91,8 @@ def run_tests(
 ) -> list[Result]:
     """`on_passed` is called as soon as a test has passed. `arguments` go to ctest."""
     pools = {"computing": PROCESSORS, "waiting": min(WAITING_FOR_EACH_PROCESSOR * PROCESSORS, WAITING_MAX)}
+    jobs = sum(pools.values())
+    pools["quick"] = jobs
     by_number = {test.number: test for test in tests}
     junit = junit or build / "results.xml"
     junit.unlink(missing_ok=True)
@@ -110,7 +112,7 @@ def run_tests(
             "-I",
             ",".join(map(str, [0, 0, 0, *by_number])),
             "-j",
-            str(sum(pools.values())),
+            str(jobs),
             "--resource-spec-file",
             resources.name,
             "--output-on-failure",

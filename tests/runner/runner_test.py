@@ -123,6 +123,12 @@ class Selections(Project):
         self.assertGreaterEqual(float(re.findall(r"([\d.]+) s  more \(3\)", self.output)[0]), 0.3)
         self.assertTrue((self.root / "build/release/mine.xml").exists())
 
+    def test_quick_unit_tests_start_before_long_ones(self) -> None:
+        self.add("long", "true", properties="COST 300")
+        self.dev("test", "-j", "2", "-V")
+        started = re.findall(r"(?m)^\d+: Test command: .*?(log_tests|more/long)", self.output)
+        self.assertEqual(started, ["log_tests", "log_tests", "more/long"])
+
     def test_each_kind_of_skip_is_listed_and_fails_only_a_strict_run(self) -> None:
         self.add("a", "echo starting; echo no browser; exit 77")
         self.add("b", "exit 77")
