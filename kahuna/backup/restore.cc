@@ -70,6 +70,10 @@ Result<Chosen> choose_moment(Catalog& catalog, Timestamp moment, const Access& a
     return Chosen{std::move(chain), is_its_end ? its.at : moment};
   }
   if (flaw) return fail(flaw->code, "no readable backup covers that moment: " + flaw->text);
+  if (std::ranges::all_of(catalog, [&](const Stored& each) { return each.summary.at < moment; }))
+    return fail(ErrorCode::kInvalid,
+                "no backup covers that moment, which lies after the newest one; if the cluster "
+                "still runs, take another backup");
   return fail(ErrorCode::kInvalid,
               "no backup covers that moment; 'kahuna backup list' shows the times, and a moment "
               "between two backups needs --keep-history on the earlier one");

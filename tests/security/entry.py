@@ -14,7 +14,7 @@ import sys
 import unittest
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from harness import until
+from harness import Process, until
 from security.secured import TESTS, Secured, certificate_of, context, issue, read, write
 
 
@@ -58,6 +58,9 @@ class Entry(Secured):
             None, "get", "k", timeout_s=5, KAHUNA_ENDPOINTS=f"127.0.0.1:{native},127.0.0.2:{native},127.0.0.3:{native}"
         )
         self.assertIn("TLS", refused.stderr)
+        words = "lock", "k", "--endpoints", f"127.0.0.1:{native}", "--tls-ca", "ca.pem", "--timeout", "2s", "--", "true"
+        with Process(self.cluster.nodes[0].program, *words) as waiter:
+            waiter.await_log("still waiting for the lock")
         self.assertEqual([converse(resp, None, b"GET k\r\n"), converse(etcd, None, get("/version"))], [b"", b""])
         for path in "/v1/keys/k", "/metrics", "/dashboard/summary", "/v1/backups":
             self.assertIn(b" 403 ", converse(web, None, get(path)))

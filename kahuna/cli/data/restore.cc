@@ -124,7 +124,8 @@ class Founder : public Verb {
                      shell_word(founders_));
     if (target_.founders.size() == 1)
       console::print(
-          "start further nodes on empty directories: each run makes a separate cluster\n");
+          "start further nodes on empty directories; restoring again would make a separate "
+          "cluster\n");
     print_redundancy(founded);
     if (founded.has_users)
       console::print("it has users: add --root-password-file and the flags for TLS\n");

@@ -10,6 +10,7 @@
 #include "kahuna/cli/calls/job.h"
 #include "kahuna/cli/output/text.h"
 #include "kahuna/console/output.h"
+#include "runtime/timer.h"
 
 namespace kahuna::cli {
 namespace {
@@ -22,6 +23,7 @@ constexpr Duration kGraceAfterRefusal = Duration::seconds(1);
 // Processes that end this soon after the program delay the exit, and cause no message.
 constexpr Duration kStragglersWait = Duration::millis(200);
 constexpr Duration kReleaseAfterSignal = Duration::seconds(1);
+constexpr Duration kCheckAfter = Duration::seconds(1);
 
 class Holder {
  public:
@@ -47,6 +49,7 @@ class Holder {
       world_.on_signal([this](int number) { on_interrupted(number); });
     }
     lock_.take([this](Result<bool> taken) { on_taken(std::move(taken)); });
+    if (!plan_.options.wait) check_.start_after(kCheckAfter, [this] { report_outage(); });
     while (!status_) world_.run();
     return *status_;
   }
@@ -57,7 +60,17 @@ class Holder {
     world_.stop();
   }
 
+  // A wait without limit outlasts every outage, also one that only the user can end.
+  void report_outage() {
+    client::show_lock(*client_, plan_.name, [this](const Result<client::LockInfo>& found) {
+      if (found || has_waited_ || releasing_) return;
+      console::print_error("kahuna: still waiting for the lock: {}\n", found.error().text);
+    });
+  }
+
   void on_taken(Result<bool> taken) {
+    has_waited_ = true;
+    check_.cancel();
     if (releasing_) return;
     if (!taken) return end(failed(taken.error(), connect_));
     if (!*taken) {
@@ -152,7 +165,8 @@ class Holder {
   client::Lock lock_;
   std::optional<int> releasing_, status_;  // exit statuses: planned, and final
   TimerId timer_ = 0;
-  bool is_lost_ = false;
+  Timer check_{clock_};
+  bool has_waited_ = false, is_lost_ = false;
 };
 
 }  // namespace
