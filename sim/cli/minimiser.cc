@@ -243,7 +243,7 @@ class Minimiser {
     sigset_t all, before;
     sigfillset(&all);
     sigprocmask(SIG_BLOCK, &all, &before);
-    const Result<> written = console::write_file(plan_path(), write_plan(options_of(now_), report_.reason));
+    const Result<> written = console::write_file(plan_path(), write_plan(options_of(verified_), report_.reason));
     sigprocmask(SIG_SETMASK, &before, nullptr);
     if (!written) console::print_error("kahuna sim: {}\n", written.error().text);
     return written.has_value();
@@ -267,7 +267,7 @@ class Minimiser {
   }
 
   void take(Candidate candidate, ChildReport report) {
-    now_ = std::move(candidate);
+    verified_ = now_ = std::move(candidate);
     // A run that died told nothing of itself: it is asked just before.
     if (report.last_line.empty()) {
       size_t event = report.text.rfind(" event=");
@@ -486,6 +486,9 @@ class Minimiser {
     // What was kept and did nothing is not worth mentioning.
     if (!now_.faults) now_.faults = struck_;
     auto last = run_one(job_of(now_, more));
+    // A fault that did not strike may still have shifted the run.
+    if (last && !died && last->verdict != Verdict::kFail)
+      last = run_one(job_of(now_ = verified_, more));
     if (!last) return kExitUsage;
     console::print("{}", died ? report_.text : last->text);
     console::print("minimised: faults={}+{} ops={} runs={}\n", struck_.size(), rates(),
@@ -503,6 +506,7 @@ class Minimiser {
   int status_ = kExitUsage;
   std::string class_;
   Candidate now_;       // the smallest that fails so far
+  Candidate verified_;  // the last one that has failed exactly as it stands
   ChildReport report_;  // ... and what it said
   Selection struck_, issued_;
   std::string spec_;  // of the first run
