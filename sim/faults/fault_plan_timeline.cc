@@ -129,8 +129,13 @@ void FaultPlan::arm(FaultKind kind) {
 void FaultPlan::strike(FaultKind kind, uint64_t number) {
   RandomStream random(world_.seed(), "fault.what", static_cast<uint64_t>(kind) << 40 | number);
   std::string text;
-  if (!wanted(name_of(kind), number) || !apply(kind, random, text)) return;
-  ++timelines_[static_cast<size_t>(kind)].fired;
+  if (!wanted(name_of(kind), number)) return;
+  if (apply(kind, random, text))
+    ++timelines_[static_cast<size_t>(kind)].fired;
+  else if (kind == FaultKind::kClone || kind == FaultKind::kRollBack)
+    text = "an attempt, which may copy a directory for a later one";  // so a replay needs it too
+  else
+    return;
   if (log_.size() < kLogMax) log_.push_back({world_.now(), kind, name_of(kind), number, std::move(text)});
 }
 

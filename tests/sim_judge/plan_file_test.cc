@@ -75,6 +75,21 @@ TEST(PlanFile, ReplaysTheRunItWasWrittenAfter) {
   }
 }
 
+TEST(PlanFile, ReplaysClonesOfADirectoryThatAnEarlierAttemptCopied) {
+  for (uint64_t seed = 1; seed <= 3; ++seed) {
+    RunOptions options{.seed = seed, .pins = {{"time", "15s"}, {"nodes", "3"}, {"engine", "memory"}}};
+    options.faults = "clone";
+    options.workload = "register";
+    const auto run = run_seed(options);
+    ASSERT_TRUE(run) << run.error().text;
+    const auto plan = parse_plan(write_plan(options, *run));
+    ASSERT_TRUE(plan) << plan.error().text;
+    const auto again = run_seed(plan->run);
+    ASSERT_TRUE(again) << again.error().text;
+    EXPECT_EQ(again->hash, run->hash) << seed;
+  }
+}
+
 TEST(PlanFile, ListsOperationsThatWereChosen) {
   RunOptions options = busy(3);
   options.pins.emplace_back("clients", "2");
