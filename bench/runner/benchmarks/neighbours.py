@@ -9,21 +9,14 @@ from functools import partial
 
 from .. import options, servers
 from ..bench import Bench
+from ..greedy import LOADS, greedy_load
 from ..loads import Generator, etcd_load, kahuna_bench, report_of
 from ..results import note, print_rows
 from ..rounds import alternate, quotient
 from ..servers import Kahuna
 
-# The workload, the flags and the arguments of kahuna_bench.
-LOADS: dict[str, tuple[str, tuple[object, ...], dict[str, int]]] = {
-    "puts": ("put", ("--pipeline", 256), {}),
-    "large": ("put", ("--connections", 32), {"keys": 200, "value_size": 500_000}),
-    "lists": ("list", ("--pipeline", 16), {}),
-    "transactions": ("txn-spread", ("--pipeline", 64), {}),
-}
 RAMP_S = 1.5  # the load builds its backlog
 PROTOCOLS = "native", "redis", "http", "v1", "etcd"
-ETCD_CONNECTIONS = {"puts": 1024, "large": 32}  # each has one request in flight
 
 
 def declare(parser: ArgumentParser) -> None:
@@ -37,25 +30,6 @@ def declare(parser: ArgumentParser) -> None:
     options.add_etcd(parser)
     options.add_rounds(parser, 3)
     options.add_servers(parser)
-
-
-def greedy_load(bench: Bench, system: Kahuna, name: str) -> Generator:
-    workload, flags, data = LOADS[name]
-    if bench.options.greedy_protocol == "etcd" and workload == "put":
-        size = ("--value-size", data["value_size"]) if data else ()
-        return etcd_load(
-            bench.options, system, "put", "--connections", ETCD_CONNECTIONS[name], *size, keys=data.get("keys", 0)
-        )
-    return kahuna_bench(
-        bench.options,
-        system,
-        workload,
-        *flags,
-        prefix="large-" if data else "bench-",
-        protocol=bench.options.greedy_protocol if workload == "put" else "native",
-        keys=data.get("keys", 0),
-        value_size=data.get("value_size", 0),
-    )
 
 
 def modest_load(bench: Bench, system: Kahuna) -> Generator:
@@ -75,7 +49,8 @@ def modest_load(bench: Bench, system: Kahuna) -> Generator:
 
 def turn(bench: Bench, system: Kahuna, name: str) -> dict[str, float]:
     """Runs each client alone, and then both together."""
-    given, greedy, modest = bench.options, greedy_load(bench, system, name), modest_load(bench, system)
+    given, modest = bench.options, modest_load(bench, system)
+    greedy = greedy_load(given, system, name, given.greedy_protocol)
     ramp = min(RAMP_S, given.seconds)
     bench.settle(system, given.seconds)
     calm = modest.drive(given.seconds, 0)
@@ -105,7 +80,7 @@ def measure(bench: Bench) -> None:
     systems = [Kahuna(bench, name, program=getattr(given, name), protocols=protocols) for name in ("old", "new")]
     for system in systems:
         system.place_leaders()
-        bench.fill(greedy_load(bench, system, "lists"))
+        bench.fill(greedy_load(given, system, "lists", "native"))
     bench.warm(*systems)
     bench.results.check_length(given.seconds)
     for name in given.loads:

@@ -1,7 +1,8 @@
-"""Memory, descriptors and latency over hours, while names churn and a fault strikes each minute.
+"""Memory, descriptors and latency over hours, while names churn. Each minute a fault strikes during a greedy load.
 
 n1 is paused but never restarted, so it shows a leak. The other nodes are also stopped and killed.
-The table has the medians of each quarter of the run. Deleted keys stay on the disk for a day: see `bench/run week`.
+The table has the medians of each quarter of the run. The run fails if a node's peak exceeds its `--memory-mib`.
+Deleted keys stay on the disk for a day: see `bench/run week`.
 """
 
 import itertools
@@ -21,10 +22,14 @@ from harness.ports import HOST
 from .. import options
 from ..bench import Bench
 from ..churn import ERRORS, STEPS_PER_S, Session, Step, new_name
+from ..greedy import greedy_load
+from ..loads import report_of
 from ..results import note, print_rows
 from ..servers import Kahuna
 
-FAULT_S, PROBES = 3, 9
+MEMORY_MIB = 256
+FAULT_S, GREEDY_S, PROBES = 3, 12, 9
+PEAK = "highest peak of a node, MiB"
 FAULTS = (
     (1, signal.SIGKILL),
     (0, signal.SIGSTOP),
@@ -32,6 +37,15 @@ FAULTS = (
     (1, signal.SIGSTOP),
     (2, signal.SIGKILL),
 )  # by node
+# The loads and their protocols. Their number shares no factor with that of the faults, so each load meets each fault.
+GREEDY = (
+    ("puts", "native"),
+    ("large", "native"),
+    ("lists", "native"),
+    ("puts", "redis"),
+    ("transactions", "native"),
+    ("large", "http"),
+)
 
 
 def declare(parser: ArgumentParser) -> None:
@@ -98,32 +112,43 @@ def sample(cluster: Cluster) -> dict[str, float]:
         }
 
 
+def peak_mib(cluster: Cluster) -> float:
+    """A restart resets the peak of a node."""
+    return max(node.memory_mib("VmHWM") for node in cluster.nodes)
+
+
+def disturb(bench: Bench, system: Kahuna, minute: int) -> dict[str, float]:
+    """Runs the minute's greedy load, and injects its fault in the middle."""
+    cluster = system.cluster
+    with greedy_load(bench.options, system, *GREEDY[minute % len(GREEDY)]).start(GREEDY_S, 0) as generator:
+        time.sleep(GREEDY_S / 2)
+        before = peak_mib(cluster)
+        inject(cluster, *FAULTS[minute % len(FAULTS)])
+        report = report_of(generator)
+    return {PEAK: max(before, peak_mib(cluster)), "greedy operations": report["operations"]}
+
+
 def measure(bench: Bench) -> None:
-    cluster = Kahuna(
-        bench,
-        "Kahuna",
-        "--memory-mib",
-        256,
-        "--retention-s",
-        10,
-        "--etcd-history",
-        10,
-        "--partitions",
-        4,
-        protocols=["http", "redis", "etcd"],
-    ).cluster
-    samples, stop, began = [], threading.Event(), time.monotonic()
+    flags = "--memory-mib", MEMORY_MIB, "--retention-s", 10, "--etcd-history", 10, "--partitions", 4
+    system = Kahuna(bench, "Kahuna", *flags, protocols=["http", "redis", "etcd"])
+    bench.fill(greedy_load(bench.options, system, "lists", "native"))
+    cluster, samples, stop, began = system.cluster, [], threading.Event(), time.monotonic()
     with ThreadPoolExecutor(len(STEPS_PER_S)) as pool:
         loads = {step.__name__: pool.submit(repeat, cluster, step, stop) for step in STEPS_PER_S}
         try:
-            for minute, fault in zip(range(1, bench.options.minutes + 1), itertools.cycle(FAULTS)):
-                inject(cluster, *fault)
-                time.sleep(max(0, began + 60 * minute - time.monotonic()))
+            for minute in range(bench.options.minutes):
+                greedy = disturb(bench, system, minute)
+                time.sleep(max(0, began + 60 * (minute + 1) - time.monotonic()))
                 cluster.check()
-                samples.append(until("n1 answers", lambda: sample(cluster), ignoring=ERRORS))
-                note(f"minute {minute}: " + "; ".join(f"{name} {value:.1f}" for name, value in samples[-1].items()))
+                samples.append(until("n1 answers", lambda: sample(cluster), ignoring=ERRORS) | greedy)
+                note(f"minute {minute + 1}: " + "; ".join(f"{name} {value:.1f}" for name, value in samples[-1].items()))
         finally:
             stop.set()
+    peak = max(each[PEAK] for each in samples)
+    bench.results.say("peak", f"{peak:.0f} MiB on a node with --memory-mib {MEMORY_MIB}", mib=peak)
+    if peak > MEMORY_MIB:
+        bench.results.failed = True
+        bench.results.warn("a node has exceeded its --memory-mib")
     for name, load in loads.items():
         bench.results.say(name, str(dict(load.result().most_common(5))), **load.result())
     bench.results.figures["minutes"] = samples
