@@ -65,6 +65,8 @@ void Core::close() {
 // --- queue ---
 
 Result<> Core::admit(PartitionId group, const raft::Persist& persist) const {
+  // The caller of a final error ends the process, so the marker comes first.
+  if (is_writing_marker_) return fail(ErrorCode::kOverloaded, "the journal's disk failed");
   if (fatal_) return fail(ErrorCode::kIo, "the journal's disk failed; restart this node");
   size_t bytes = record_bytes(sizeof(StateTail));
   const size_t largest = record_bytes_max(options_.segment_bytes);
@@ -450,8 +452,10 @@ void Core::fail_for_good(Error error) {
   waiters_.clear();
   wake_maintenance();
   error.text = "journal: " + error.text + "; nothing after this is acknowledged";
-  // Posted: the maintenance fiber may be the one that found out, and its owner may end all fibers.
-  host_.scheduler->post([self = shared_from_this(), error = std::move(error)]() mutable {
+  // In a later turn: the maintenance fiber may be the one that found out, and its owner may end all fibers.
+  is_writing_marker_ = true;
+  write_failure_marker([self = shared_from_this(), error = std::move(error)]() mutable {
+    self->is_writing_marker_ = false;
     if (self->on_fatal_) std::exchange(self->on_fatal_, nullptr)(std::move(error));
   });
 }

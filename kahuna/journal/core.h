@@ -76,6 +76,7 @@ class Core : public std::enable_shared_from_this<Core> {
   };
 
   // --- start (core_start.cc) ---
+  Result<> begin_appending(Suspend suspend, Recovery& found);
   Result<> settle_directory(Suspend suspend, const Recovery& found);
   Result<> begin_segment(Suspend suspend, Recovery& found);
   Result<> write_seal(Suspend suspend, Recovery& found);
@@ -83,6 +84,8 @@ class Core : public std::enable_shared_from_this<Core> {
   Result<> remove_many_free(Suspend suspend, Recovery& found);
   Result<> remove_last_free(Suspend suspend, Recovery& found);
   void go_on(Recovery& found);
+  // Creates kFailureMarker if it can.
+  void write_failure_marker(Callback<void()> done);
   uint32_t unit() const { return options_.direct ? kPageBytes : kSectorBytes; }
   SegmentHeader new_header(uint32_t file);
 
@@ -159,6 +162,7 @@ class Core : public std::enable_shared_from_this<Core> {
   Statistics statistics_;
   std::map<PartitionId, RecoveredGroup> recovered_;
   bool closed_ = false, fatal_ = false;
+  bool is_writing_marker_ = false;  // after a failure, before on_fatal_
 
   LiveIndex index_;
   std::vector<std::byte> queue_;  // records not yet in a batch

@@ -30,22 +30,12 @@ Result<> Core::start(Suspend suspend, Fibers& fibers) {
   next_life_ = found.next_life;
   next_file_ = found.next_file;
   format_ = found.format;
-  // What was read may sit in a cache that a killed process left behind.
-  if (found.last) RETURN_IF_ERROR(sync_segment(suspend, found.last));
-  used_.assign(found.used.begin(), found.used.end());
-  auto begun = begin_segment(suspend, found);
-  if (begun) {
-    RETURN_IF_ERROR(write_seal(suspend, found));
-    leave_superseded(found);
-    RETURN_IF_ERROR(remove_many_free(suspend, found));
-  } else if (begun.error().code == ErrorCode::kNoSpace && found.may_go_on &&
-             found.last->header.unit == unit()) {
-    // What was removed does not come back, after a loss of power, beside what is acknowledged from
-    // now on.
-    RETURN_IF_ERROR(kahuna::sync_dir(suspend, *host_.disk, options_.dir));
-    go_on(found);
-  } else {
-    return fail(std::move(begun.error()));
+  if (auto begun = begin_appending(suspend, found); !begun) {
+    if (begun.error().code == ErrorCode::kIo)
+      await<bool>(suspend, [&](auto done) {
+        write_failure_marker([done = std::move(done)]() mutable { done(true); });
+      });
+    return begun;
   }
   recovered_ = found.replay.groups();
   found.replay.fill(index_);
@@ -53,6 +43,35 @@ Result<> Core::start(Suspend suspend, Fibers& fibers) {
   statistics_.segments = used_.size();
   fibers.spawn("journal", [self = shared_from_this()](Suspend s) { self->maintain(s); });
   return {};
+}
+
+Result<> Core::begin_appending(Suspend suspend, Recovery& found) {
+  // What was read may sit in a cache that a killed process left behind.
+  if (found.last) RETURN_IF_ERROR(sync_segment(suspend, found.last));
+  used_.assign(found.used.begin(), found.used.end());
+  auto begun = begin_segment(suspend, found);
+  if (begun) {
+    RETURN_IF_ERROR(write_seal(suspend, found));
+    if (found.has_failure_marker)
+      RETURN_IF_ERROR(kahuna::remove(suspend, *host_.disk, place_.path(std::string(kFailureMarker))));
+    leave_superseded(found);
+    RETURN_IF_ERROR(remove_many_free(suspend, found));
+  } else if (begun.error().code == ErrorCode::kNoSpace && found.may_go_on &&
+             !found.has_failure_marker && found.last->header.unit == unit()) {
+    // What was removed does not come back, after a loss of power, beside what is acknowledged from
+    // now on.
+    RETURN_IF_ERROR(kahuna::sync_dir(suspend, *host_.disk, options_.dir));
+    go_on(found);
+  } else {
+    return fail(std::move(begun.error()));
+  }
+  return {};
+}
+
+// It needs no sync: only the running kernel can show bytes that are not on the disk.
+void Core::write_failure_marker(Callback<void()> done) {
+  host_.disk->open(place_.path(std::string(kFailureMarker)), {.create = true, .write = true},
+                   [done = std::move(done)](Result<std::unique_ptr<File>>) mutable { done(); });
 }
 
 Result<> Core::settle_directory(Suspend suspend, const Recovery& found) {

@@ -64,6 +64,9 @@ struct SegmentHeader {
   bool packs_headers() const { return format > kDeferringFormatVersion; }
 };
 
+// An empty file beside the segments: a write or a sync of one of them has failed.
+inline constexpr std::string_view kFailureMarker = "failed";
+
 std::string segment_name(uint32_t file);  // "00000012"
 std::optional<uint32_t> parse_segment_name(std::string_view name);
 

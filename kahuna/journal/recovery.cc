@@ -107,6 +107,7 @@ Result<> Recoverer::open_files() {
   if (!names) return fail(std::move(names.error()));
   for (const std::string& name : *names) {
     if (name.ends_with(".new")) out_.leftovers.push_back(name);
+    out_.has_failure_marker |= name == kFailureMarker;
     auto file = parse_segment_name(name);
     if (!file) continue;
     auto opened = open_segment(suspend_, place_, name);

@@ -37,6 +37,7 @@ struct Recovery {
   // The last batch is whole and nothing lies beyond it: for want of a new segment, appending may
   // go on in `last` behind it, at these positions.
   bool may_go_on = false;
+  bool has_failure_marker = false;
   uint64_t body_next = 0, header_low = 0;
   Replay replay;
 };

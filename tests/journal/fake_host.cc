@@ -158,6 +158,7 @@ class FakeFile : public File {
           if (durable && result) {
             if (counts_down(disk.syncs_until_error)) {
               inode_->poisoned = true;
+              ++disk.failed_syncs;
               result = fail(ErrorCode::kIo, "sync failed");
             } else if (!inode_->poisoned) {
               make_durable(landed, *result);
@@ -180,6 +181,7 @@ class FakeFile : public File {
       if (inode_->poisoned) dirty->clear();
       if (counts_down(machine_.disk_.syncs_until_error)) {
         inode_->poisoned = true;
+        ++machine_.disk_.failed_syncs;
         machine_.post([alive, done = std::move(done)]() mutable {
           if (*alive) done(fail(ErrorCode::kIo, "sync failed"));
         });

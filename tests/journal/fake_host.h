@@ -57,7 +57,7 @@ class FakeDisk {
   std::set<std::pair<std::string, size_t>> unreadable;           // (path, page of 4096)
   std::map<std::pair<std::string, size_t>, int> unreadable_for;  // ... for so many reads
   bool short_transfers = false;
-  uint64_t writes = 0, durable_writes = 0, syncs = 0;
+  uint64_t writes = 0, durable_writes = 0, syncs = 0, failed_syncs = 0;
 
  private:
   friend class Machine;

@@ -524,6 +524,30 @@ TEST(Journal, RestartAfterAFailedSyncTrustsNoFileOfTheOldProcess) {
   }
 }
 
+TEST(Journal, RestartAfterAFailedSyncWaitsForRoomOnAFullDisk) {
+  Harness h(31);
+  open_ready(h);
+  add_and_settle(h, 1, 3);
+  h.disk.syncs_until_error = 0;
+  add_and_settle(h, 1, 3);
+  ASSERT_TRUE(h.fatal);
+  h.kill();
+  h.disk.space = 0;
+  ASSERT_NE(h.open(), "");
+  EXPECT_EQ(h.open_error->code, ErrorCode::kNoSpace);
+  h.disk.space = SIZE_MAX;
+  ASSERT_EQ(h.open(), "");
+  // The new segment is sound, so a full disk stops no later start.
+  add_and_settle(h, 1, 2);
+  h.kill();
+  h.disk.space = 0;
+  ASSERT_EQ(h.open(), "");
+  add_and_settle(h, 1, 2);
+  h.crash();
+  ASSERT_EQ(h.open(), "");
+  EXPECT_EQ(h.live[1].log.size(), 10u);
+}
+
 // --- damage ---
 
 // A supervisor starts a node again and again, and it ends each time before anything is appended.

@@ -76,6 +76,7 @@ std::string Harness::open() {
   machine = std::make_unique<Machine>(disk, random.split("machine", crashes++));
   open_error.reset();
   fatal.reset();
+  disk.failed_syncs = 0;
   bool ended = machine->run([this](Suspend s) {
     auto opened = Journal::open(s, machine->host(), machine->fibers(), options,
                                 [this](Error error) { fatal = std::move(error); });
@@ -358,7 +359,7 @@ std::string Harness::execute(const Command& c) {
       break;
   }
   if (fatal) {
-    if (disk.syncs_until_error >= 0) return "fatal: " + fatal->text;
+    if (disk.failed_syncs == 0) return "fatal: " + fatal->text;
     c.a % 3 == 0 ? crash() : kill();
     return reopen();
   }
