@@ -82,6 +82,11 @@ LockVerdict meet_lock(const LockTerms& request, bool exclusive, const LockTerms&
                                     : explicit_meets(request, held);
 }
 
+bool needs_own_lock(const LockTerms& request, const LockTerms& held) {
+  return request.kind == LockKind::kWrite && request.session.session != 0 && !request.is_piece &&
+         held.kind == LockKind::kClaim && held.age < request.age;
+}
+
 bool waits_for_wide_lock(const LockTerms& request, LockKind kind, Timestamp age) {
   if (request.kind != LockKind::kWrite || request.is_ephemeral) return false;
   // A prepare writes no version of its own.

@@ -2,7 +2,8 @@
 // would otherwise restart. Correctness rests on validation at commit alone.
 //
 //   LR1 a firm lock is never preempted: it expires or is released. Its session never waits;
-//   LR2 an older transaction silently takes an explicit lock from a younger one (wound-wait);
+//   LR2 an older transaction silently takes an explicit lock from a younger one (wound-wait). The
+//       younger one's write then waits for it;
 //   LR3 automatic locks form no cycle. Claims go in the order of partitions. A read waits only for a
 //       lock that is at least as deep in its transaction, and a write that waits holds none;
 //   LR4 an automatic lock causes no refusal: only a transaction that restarts by itself ends there;
@@ -101,6 +102,8 @@ enum class LockVerdict : uint8_t { kPass, kPreempt, kWait, kRestart };
 bool is_own_lock(const LockTerms& request, const LockTerms& held);
 // For another's lock that overlaps, where one of the two is exclusive. `is_old`: it was granted kShortLock ago.
 LockVerdict meet_lock(const LockTerms& request, bool exclusive, const LockTerms& held, bool is_old);
+// LR2. Whether the write of a session passes this lock only while the session has its own there.
+bool needs_own_lock(const LockTerms& request, const LockTerms& held);
 // Whether a wide lock on its keys delays the request.
 bool waits_for_wide_lock(const LockTerms& request, LockKind kind, Timestamp age);
 // For a free key that an older request waits for, together with another one.

@@ -89,7 +89,10 @@ LockTable::Decision LockTable::check(const LockRequest& request, Place place, Ti
   const auto meet = [&](const LockRange& range, const Held& held) {
     if ((!range.exclusive && !held.exclusive) || is_own_lock(request.terms, held.terms)) return;
     const bool is_old = now >= held.since + kShortLock || held.terms.kind == LockKind::kFirm;
-    const LockVerdict verdict = meet_lock(request.terms, range.exclusive, held.terms, is_old);
+    const LockVerdict verdict =
+        needs_own_lock(request.terms, held.terms) && !holds(request.terms, range)
+            ? LockVerdict::kWait
+            : meet_lock(request.terms, range.exclusive, held.terms, is_old);
     if (verdict == LockVerdict::kWait) {
       decision.is_explicit |= is_explicit(held.terms.kind);
       decision.is_stalled |= is_old && (is_explicit(held.terms.kind) || held.renewed_at);

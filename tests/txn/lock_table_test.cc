@@ -68,6 +68,22 @@ TEST_F(LockTableTest, SharedLocksLieBesideEachOtherAndExclusiveOnesAlone) {
   EXPECT_FALSE(lock(lock_request(50, "e", "f", /*exclusive=*/false)));
 }
 
+TEST_F(LockTableTest, TheWriteOfASessionWaitsForTheClaimThatTookItsLock) {
+  LockRequest claim = lock_request(10, "a", "");
+  claim.terms = {.kind = LockKind::kClaim,
+                 .owner = automatic_owner(Timestamp(10)),
+                 .age = Timestamp(10),
+                 .has_locks = true};
+  ASSERT_TRUE(lock(lock_request(20, "a", "")));
+  ASSERT_TRUE(lock(claim));
+  EXPECT_FALSE(may_write(lock_request(20, "a", "")));
+  // An old lock stays beside the claim, and its session commits.
+  ASSERT_TRUE(lock(lock_request(30, "b", "")));
+  claim.ranges[0].from = "b";
+  ASSERT_TRUE(lock(claim, kShortLock));
+  EXPECT_TRUE(may_write(lock_request(30, "b", ""), kShortLock));
+}
+
 TEST_F(LockTableTest, OwnLocksDoNotBlockATransaction) {
   EXPECT_TRUE(lock(lock_request(10, "a", "c")));
   EXPECT_TRUE(lock(lock_request(10, "b", "d", /*exclusive=*/false)));
