@@ -55,7 +55,7 @@ Result<> fetch_parts(Suspend s, ServerContext& context, node::Response& response
     const std::string notice =
         make_notice(Notice::kPart).number(id).number(response.value.size()).bytes;
     const auto part = await<node::Response>(s, [&](auto done) {
-      context.notices.send(node, notice, kRequestTimeout, std::move(done));
+      context.notices.send(node, notice, context.cluster.timeout(), std::move(done));
     });
     if (part.value.empty()) return fail(ErrorCode::kUnavailable, "a part of the reply was lost");
     response.value += part.value;

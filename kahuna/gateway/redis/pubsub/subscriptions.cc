@@ -56,6 +56,7 @@ Result<> Subscriptions::prepare(Suspend s, bool wants_events) {
   } while (is_ready && wants_events && !events_.is_watching());
   --preparing_;
   if (is_ready) return {};
+  if (!gap_ && gap_error_) return fail(*gap_error_);
   return fail(ErrorCode::kUnavailable, "this node may miss messages at the moment; try another");
 }
 
@@ -77,6 +78,7 @@ void Subscriptions::monitor(Suspend s) {
     // A partition forgets a deleted key after a day.
     const bool is_same = response.revision == gap_ || response.revision == Revision();
     if (!is_absent || !is_same) disconnect_all();
+    gap_error_ = response.ok() ? std::nullopt : std::optional(response.error);
     gap_ = is_absent ? std::optional(response.revision) : std::nullopt;
     changed_.all();
     for (auto& [sender, source] : sources_)
@@ -88,6 +90,7 @@ void Subscriptions::monitor(Suspend s) {
   loops_ &= ~loop;
   is_monitoring_ = false;
   gap_.reset();
+  gap_error_.reset();
   sources_.clear();
 }
 

@@ -97,7 +97,8 @@ class Subscriptions {
   std::map<std::pair<uint64_t, uint64_t>, Source> sources_;  // by node and loop
   size_t preparing_ = 0;
   bool is_monitoring_ = false;
-  std::optional<Revision> gap_;  // of the absent gap key; none: subscriptions must wait
+  std::optional<Revision> gap_;     // of the absent gap key; none: subscriptions must wait
+  std::optional<Error> gap_error_;  // why the last read of the gap key has failed
   Notify changed_;
 };
 
