@@ -168,7 +168,8 @@ kahuna_script_test(clients_balanced clients/balanced.py ${server} PACKAGES npm C
 kahuna_command_test(report COMMAND report/run ${server} LABELS sim report WAITS SLOW PACKAGES chromium COVERS sim/run)
 kahuna_command_test(check COMMAND check/run ${server} LABELS sim check)
 kahuna_command_test(stopped_minimiser COMMAND sim_judge/stopped_minimiser ${server} LABELS sim COVERS sim/cli)
-kahuna_sim_test(sim_campaign sim --seeds 1..400 SECONDS 300)
+# The twins check the first 60 seeds.
+kahuna_sim_test(sim_campaign sim --seeds 61..400 SECONDS 300)
 kahuna_sim_test(sim_twins sim --twin --seeds 1..60 SECONDS 100)
 # More seeds than tests/sim_judge gives each scenario.
 foreach(scenario store-partial-rot store-read-errors disk-full-shutdown)

@@ -30,6 +30,12 @@ size_t parallel(const CommandOptions& options) {
   return options.jobs > 0 ? options.jobs : processors();
 }
 
+void print_verdict(const CommandOptions& options, uint64_t seed, const ChildReport& report) {
+  console::print("{} seed={} {} | {}\n", name_of(report.verdict), seed, report.reason,
+                 replay_command(options, seed));
+  console::flush();
+}
+
 class Campaign {
  public:
   explicit Campaign(const CommandOptions& options) : options_(options) {}
@@ -104,9 +110,7 @@ class Campaign {
     coverage_.add(report);
     if (report.verdict == Verdict::kPass) return true;
     ++(report.verdict == Verdict::kFail ? violations_ : unknown_);
-    console::print("{} seed={} {} | {}\n", name_of(report.verdict), seed, report.reason,
-                   replay_command(options_, seed));
-    console::flush();
+    print_verdict(options_, seed, report);
     if (report.last_line.empty())
       console::print_error("--- seed {} said:\n{}\n", seed, tail(report.text));
     return true;
@@ -233,9 +237,10 @@ class Twins {
         });
     if (!result || usage_) return kExitUsage;
     for (const auto& [seed, window] : differing_) locate(seed, window);
+    const bool has_failed = mismatches_ > 0 || failing_ > 0;
     console::print("{} seeds={} mismatches={} failing={} events={}\n",
-                   mismatches_ ? "FAIL" : "PASS", seeds_, mismatches_, failing_, events_);
-    return mismatches_ ? kExitFail : kExitPass;
+                   has_failed ? "FAIL" : "PASS", seeds_, mismatches_, failing_, events_);
+    return has_failed ? kExitFail : kExitPass;
   }
 
  private:
@@ -248,6 +253,7 @@ class Twins {
     ++seeds_;
     events_ += a.events;
     failing_ += a.verdict == Verdict::kFail;
+    if (a.verdict != Verdict::kPass) print_verdict(options_, seed, a);
     bool same =
         a.hash == b.hash && a.last_line.empty() == b.last_line.empty() && a.reason == b.reason;
     if (same) return;
