@@ -304,6 +304,8 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
   workload.cut_off_detection = options.sign_of_life_interval * 4 + raft.election_timeout_max * 2;
   if (options.older_programs > 0) workload.first_level = options.older_level;
   options.request_timeout = std::max(options.request_timeout, slow * 6 + held * 2);
+  // The last tenth of this timeout must hold the four steps of a commit.
+  options.redis_leader_timeout = std::clamp(slow * 40, options.redis_leader_timeout, Duration::seconds(10));
   options.client_stall_max = std::max(options.client_stall_max, slow * 6);
   workload.limits = {
       .nodes = options.nodes,
@@ -332,7 +334,8 @@ node::Options Cluster::node_options(size_t node) {
   // The workload `redis` needs room beside the connection that each client keeps for registers.
   if (workload_.history.redis_transcript()) redis_limits.connections_max += 2 * clients.size();
   if (workload_.workload.uses_port(kRedisPort))
-    o.fronts.push_back(gateway::redis::open_redis({host, kRedisPort}, redis_limits));
+    o.fronts.push_back(gateway::redis::open_redis({host, kRedisPort}, redis_limits, {},
+                                                  options_.redis_leader_timeout));
   if (workload_.workload.uses_port(kHttpPort))
     o.fronts.push_back(gateway::http::open_http({host, kHttpPort}, gateway::http::make_root, limits));
   if (const auto& etcd = workload_.workload.etcd)

@@ -138,6 +138,7 @@ struct ClusterOptions {
   size_t requests_max = 65'536;
   bool has_small_window = false;  // of admission: the usual workloads then form a backlog
   Duration request_timeout = Duration::seconds(10);
+  Duration redis_leader_timeout = Duration::millis(2'500);
   Duration client_stall_max = Duration::seconds(30);  // of input; output may stall twice as long
 };
 ClusterOptions draw_cluster(Spec& spec);

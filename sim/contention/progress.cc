@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <set>
 
 #include "sim/contention/checker.h"
 
@@ -78,6 +79,7 @@ Violation check_shares(const Round& round) {
   struct Writer {
     size_t successes = 0, losses = 0;
     const Request* last = nullptr;
+    std::set<size_t> keys;
   };
   std::map<size_t, Writer> writers;
   for (const Request& request : round.requests) {
@@ -85,18 +87,25 @@ Violation check_shares(const Round& round) {
     Writer& writer = writers[request.client];
     ++(request.has_lost ? writer.losses : writer.successes);
     writer.last = &request;
+    writer.keys.insert(request.keys.begin(), request.keys.end());
   }
   for (const Request& request : round.requests)
     if (request.stalls || request.body > Duration()) writers.erase(request.client);
-  size_t successes = 0;
-  for (const auto& [client, writer] : writers) successes += writer.successes;
-  for (const auto& [client, writer] : writers)
-    if (writer.successes < successes / writers.size() / kShareDivisor &&
-        !races_only_loops(round, *writer.last))
-      return with_witness(
-          fmt::format("client {} has {} successes and {} conflicts, and the average writer has {}",
-                      client, writer.successes, writer.losses, successes / writers.size()),
-          *writer.last);
+  for (const auto& [client, writer] : writers) {
+    // The writers of other keys, such as those of a queue, may be far faster.
+    size_t rivals = 0, successes = 0;
+    for (const auto& [number, other] : writers) {
+      if (std::ranges::find_first_of(other.keys, writer.keys) == other.keys.end()) continue;
+      ++rivals;
+      successes += other.successes;
+    }
+    const size_t average = successes / std::max<size_t>(rivals, 1);
+    if (writer.successes < average / kShareDivisor && !races_only_loops(round, *writer.last))
+      return with_witness(fmt::format("client {} has {} successes and {} conflicts, and the "
+                                      "average writer of its keys has {}",
+                                      client, writer.successes, writer.losses, average),
+                          *writer.last);
+  }
   return {};
 }
 

@@ -89,7 +89,10 @@ bool HealthyPhase::settle(const std::vector<size_t>& core) {
     if (!is_whole(core) || !had_leaders) whole_since = world_.now();
     return world_.now() >= std::max(healed + kSettling, whole_since + kRest);
   };
-  return await(has_settled, kSettling * 2);
+  if (!await(has_settled, kSettling * 2)) return false;
+  // Only its first use or TCP's keepalive reveals a black hole in an idle connection.
+  world_.network().break_black_holes();
+  return true;
 }
 
 bool HealthyPhase::is_whole(const std::vector<size_t>& core) {

@@ -118,6 +118,8 @@ class SimNetwork {
   // One open connection of the node, drawn, becomes a black hole: a third each way, a third both.
   // False when it has none. `other` is the node at its other end.
   bool swallow_one(uint32_t node, uint32_t& other);
+  // Both ends of each black hole learn that it is broken, as from TCP's keepalive.
+  void break_black_holes();
   // All latencies from `from` to `to` are multiplied by this from now on; 1 = normal.
   void set_slowness(uint32_t from, uint32_t to, uint32_t factor) {
     links_[from][to].slowness = factor;

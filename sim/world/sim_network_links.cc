@@ -252,6 +252,16 @@ bool SimNetwork::swallow_one(uint32_t node, uint32_t& peer) {
   return true;
 }
 
+void SimNetwork::break_black_holes() {
+  for (uint64_t slot = 0; slot < connections_.size(); ++slot) {
+    const Connection& c = *connections_[slot];
+    if (!c.used || !(c.sides[0].swallowed || c.sides[1].swallowed)) continue;
+    for (int i = 0; i < 2; ++i)
+      if (c.sides[i].established && !c.sides[i].gone && !c.sides[i].closed)
+        break_side(end_of(c, slot, i));
+  }
+}
+
 void SimNetwork::block(uint32_t from, uint32_t to) {
   ++links_[from][to].blocks;
 }

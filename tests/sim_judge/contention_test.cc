@@ -139,6 +139,15 @@ TEST_F(ContentionChecker, RejectsAClientBelowATenthOfTheAverageShare) {
   EXPECT_TRUE(passes());
 }
 
+TEST_F(ContentionChecker, ComparesAWriterOnlyWithThoseOfItsKeys) {
+  round.must_progress = true;
+  for (int i = 0; i < 59; ++i) add(i);
+  append({.keys = {1}, .has_lost = true, .client = 1});
+  EXPECT_TRUE(passes());
+  append({.keys = {1, 0}, .has_lost = true, .client = 1});
+  EXPECT_TRUE(reports("client 1 has 0 successes"));
+}
+
 TEST_F(ContentionChecker, RejectsAFourthBodyOfASlowWriter) {
   round.must_progress = true;
   Request& slow = transfer();
