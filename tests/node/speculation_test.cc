@@ -32,6 +32,18 @@ TEST(Speculation, ClaimsAreShortWhileUnusedLocksHaveSpentTheCredit) {
   EXPECT_EQ(locks.lasts("k", expired + 2_s), 210_ms);
 }
 
+TEST(Speculation, OneKeyWithoutCreditShortensTheWholeClaim) {
+  Speculation locks;
+  const std::vector<txn::LockRange> claim{{"a"}, {"cold"}, {"k"}};
+  for (const char* key : {"a", "k"}) {
+    locks.on_conflict(key, kStart);
+    locks.on_used(key, 100_ms);
+  }
+  EXPECT_EQ(locks.lasts(claim, kStart), 210_ms);
+  locks.on_unused("k", kStart, kStart + 210_ms, /*delays=*/true);
+  EXPECT_EQ(locks.lasts(claim, kStart + 210_ms), Speculation::kLastsMin);
+}
+
 TEST(Speculation, UnusedLocksTakeATenthOfTheTime) {
   Speculation locks;
   Duration wasted;

@@ -256,15 +256,11 @@ bool AutomaticLocks::claim_turn(Suspend s, const Turn& turn, Time until) {
 
 Duration AutomaticLocks::claim_lasts(const txn::Claims& claims,
                                      const std::vector<txn::LockRange>& ranges) const {
-  Duration lasts;
-  if (claims.has_no_writes()) {
-    for (const txn::LockRange& range : ranges)
-      lasts = std::max(lasts, locks_.read_lock_lasts(range.from));
-    return lasts;
-  }
+  if (claims.has_no_writes()) return locks_.read_lock_lasts(ranges);
   const uint64_t now_ms = txn::millis_of(service_.view().marks().version);
   const uint64_t taken_ms = now_ms - std::min(now_ms, txn::millis_of(Timestamp(claims.age())));
-  lasts = Duration::millis(static_cast<int64_t>(std::min<uint64_t>(taken_ms, kClaimMax.millis())));
+  const Duration lasts =
+      Duration::millis(static_cast<int64_t>(std::min<uint64_t>(taken_ms, kClaimMax.millis())));
   return std::min(txn::kShortLock + lasts, kClaimMax);
 }
 

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/txn/lock_rules.h"
-
 namespace kahuna::node {
 namespace {
 
@@ -43,6 +41,16 @@ Duration Speculation::lasts(std::string_view position, Time now) const {
   const bool has_credit = found != keys_.end() && found->second.paid_at <= now + kCredit;
   const Duration usual = has_credit ? found->second.usual : Duration();
   return std::min(kLastsMin + usual * 2, txn::kShortLock);  // SPC1
+}
+
+Duration Speculation::lasts(std::span<const txn::LockRange> ranges, Time now) const {
+  Duration longest = kLastsMin;
+  for (const txn::LockRange& range : ranges) {
+    const auto found = keys_.find(range.from);
+    if (found != keys_.end() && found->second.paid_at > now + kCredit) return kLastsMin;  // SPC2
+    longest = std::max(longest, lasts(range.from, now));
+  }
+  return longest;
 }
 
 void Speculation::on_conflict(std::string_view position, Time now) {

@@ -8,10 +8,12 @@
 
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
 #include "kahuna/node/transactions/earned_turns.h"
+#include "kahuna/txn/lock_rules.h"
 #include "runtime/time.h"
 
 namespace kahuna::node {
@@ -28,6 +30,8 @@ class Speculation {
   bool empty(Time now) const { return now >= until_; }
   bool allows(std::string_view position, Time now) const;
   Duration lasts(std::string_view position, Time now) const;
+  // Of a claim, which holds all its keys for the same time.
+  Duration lasts(std::span<const txn::LockRange> ranges, Time now) const;
 
   // A write of the key has met a conflict.
   void on_conflict(std::string_view position, Time now);

@@ -92,6 +92,9 @@ class TxnLocks {
   Duration read_lock_lasts(std::string_view position) const {
     return reads_.lasts(position, now());
   }
+  Duration read_lock_lasts(std::span<const txn::LockRange> ranges) const {
+    return reads_.lasts(ranges, now());
+  }
   // Whether transactions that restart have lately written it under a lock.
   bool has_queue(std::string_view position) const { return queued_.score(position, now()) > 0; }
   // Counts a conflict. If `written` has the key, all of them are contended.
