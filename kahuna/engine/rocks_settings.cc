@@ -183,7 +183,10 @@ rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
     if (options.limits_write_rate)
       o.rate_limiter = make_rate_limiter(kHurriedBytesPerSecondAndJob * options.jobs);
     o.avoid_unnecessary_blocking_io = true;  // an iterator that ends on a loop deletes no file
-    o.compaction_readahead_size = size_t{1} << 20;
+    // A compaction has such a buffer for each table of level 0. A small node leaves it to the kernel.
+    constexpr size_t kReadaheadBytes = size_t{1} << 20;
+    const bool has_room = kReadaheadBytes * options.level0_tables_max <= 2 * options.write_buffer_bytes;
+    o.compaction_readahead_size = has_room ? kReadaheadBytes : 0;
   }
 
   rocksdb::BlockBasedTableOptions table;

@@ -1,0 +1,26 @@
+#include <gtest/gtest.h>
+
+#include <memory>
+
+#include "kahuna/engine/rocks_settings.h"
+
+namespace kahuna::engine {
+namespace {
+
+constexpr size_t kSettingsMebibyte = size_t{1} << 20U;
+
+size_t readahead_of_level0(size_t write_buffer_bytes) {
+  RocksOptions options;
+  options.write_buffer_bytes = write_buffer_bytes;
+  const rocksdb::Options settings =
+      rocks_settings(options, nullptr, std::make_shared<RowsNeeded>(), nullptr);
+  return settings.compaction_readahead_size * settings.level0_stop_writes_trigger;
+}
+
+TEST(RocksSettings, OnlyALargeNodeHasReadaheadBuffersForACompaction) {
+  EXPECT_EQ(readahead_of_level0(8 * kSettingsMebibyte), 0U);
+  EXPECT_EQ(readahead_of_level0(32 * kSettingsMebibyte), 64 * kSettingsMebibyte);
+}
+
+}  // namespace
+}  // namespace kahuna::engine
