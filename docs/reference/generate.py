@@ -14,6 +14,7 @@ from urllib.request import ProxyHandler, build_opener
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "tests"))
 from harness import TIMEOUT_S, Cluster, Node, run, until
+from harness.certificates import FOR_LOOPBACK, make_certificate
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
@@ -88,24 +89,7 @@ def names_in_sources() -> set[str]:
 def start_with_every_metric(cluster: Cluster) -> None:
     """Some metrics need a peer, a certificate, a user with a limit, a quota, a backup schedule or a call of etcd."""
     certificate, key = cluster.directory / "node.pem", cluster.directory / "node.key"
-    run(
-        "openssl",
-        "req",
-        "-x509",
-        "-newkey",
-        "ec",
-        "-pkeyopt",
-        "ec_paramgen_curve:P-256",
-        "-noenc",
-        "-keyout",
-        key,
-        "-out",
-        certificate,
-        "-subj",
-        "/OU=kahuna-node/CN=nodes",
-        "-addext",
-        "subjectAltName=IP:127.0.0.1",
-    )
+    make_certificate(certificate, key, "/OU=kahuna-node/CN=nodes", *FOR_LOOPBACK)
     cluster.client_flags += ["--tls-ca", certificate, "--timeout", 60]
     for node in cluster.nodes:
         node.flags += ["--tls-cert", certificate, "--tls-key", key, "--tls-ca", certificate, "--tls-shared-cert"]

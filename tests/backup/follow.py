@@ -19,6 +19,7 @@ sys.path += [
     str(pathlib.Path(__file__).resolve().parents[1] / "gateway"),
 ]
 from harness import Cluster, Process, reserve_port, run, until
+from harness.certificates import FOR_LOOPBACK, make_certificate
 from harness.redis_server import redis_server
 from harness.resp import Client, ErrorReply
 from operations.servers import PROGRAM
@@ -260,24 +261,7 @@ class Follow(unittest.TestCase):
 
     def test_tls_and_a_password(self) -> None:
         folder, port = self.cluster.directory, reserve_port()
-        run(
-            "openssl",
-            "req",
-            "-x509",
-            "-newkey",
-            "ec",
-            "-pkeyopt",
-            "ec_paramgen_curve:P-256",
-            "-noenc",
-            "-subj",
-            "/CN=redis",
-            "-addext",
-            "subjectAltName=IP:127.0.0.1",
-            "-keyout",
-            folder / "key",
-            "-out",
-            folder / "pem",
-        )
+        make_certificate(folder / "pem", folder / "key", "/CN=redis", *FOR_LOOPBACK)
         for name, value in {
             "cert-file": folder / "pem",
             "key-file": folder / "key",

@@ -12,6 +12,7 @@ import tempfile
 import unittest
 
 from harness import Cluster, spawn, until
+from harness.certificates import make_certificate
 from harness.resp import Client
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
@@ -37,29 +38,7 @@ def issue(name, subject, ca="ca", hosts="IP:127.0.0.1", days=30, usage=None):
         else ["-addext", "keyUsage=critical,keyCertSign"]
     )
     signed += ["-addext", f"extendedKeyUsage={usage}"] if usage else []
-    subprocess.run(
-        [
-            "openssl",
-            "req",
-            "-x509",
-            "-newkey",
-            "ec",
-            "-pkeyopt",
-            "ec_paramgen_curve:P-256",
-            "-noenc",
-            "-subj",
-            subject,
-            "-days",
-            str(days),
-            "-keyout",
-            f"{name}.key",
-            "-out",
-            f"{name}.pem",
-            *signed,
-        ],
-        check=True,
-        capture_output=True,
-    )
+    make_certificate(f"{name}.pem", f"{name}.key", subject, "-days", days, *signed)
 
 
 def read(path):
