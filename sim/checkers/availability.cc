@@ -77,9 +77,13 @@ bool is_timeout(const Failure& failure) {
 // FLUSHDB, which sends a whole page of them at once.
 bool waits_behind_expired_ids(const Failure& failure) {
   const std::string& text = failure.request.request;
-  if (failure.is(Api::kRedis) && (text.contains("> FLUSHDB") || text.contains("> FLUSHALL")))
-    return failure.says("was not known in time");
-  return is_timeout(failure) && failure.lowered.stored_replies_max < failure.load();
+  if (failure.is(Api::kRedis) && (text.contains("> FLUSHDB") || text.contains("> FLUSHALL")) &&
+      failure.says("was not known in time"))
+    return true;
+  // A command of Redis has no timeout, but each of its requests to a leader has.
+  const bool has_timed_out =
+      failure.is(Api::kRedis) ? failure.says(" in time") : is_timeout(failure);
+  return has_timed_out && failure.lowered.stored_replies_max < failure.load();
 }
 
 // Each open operation may be a transaction that is ahead in the queue of the same key.

@@ -36,7 +36,9 @@ class Liveness {
     cluster_.clients.stop();
     // Scripts have a timeout of their own, and a client's clock may be slow.
     const Duration longest = std::max(workload_.workload.timeout, client::Script().timeout);
-    TrueTime end = world_.now() + longest * 3 / 2 + Duration::seconds(10);
+    // A command of Redis has no timeout, and may wait for many commits.
+    const Duration redis = workload_.workload.slowest_commit * 200;
+    TrueTime end = world_.now() + longest * 3 / 2 + std::max(redis, Duration::seconds(10));
     bool quiet = world_.run_until(
         [&] { return cluster_.run.stuck() || cluster_.clients.open_operations() == 0; }, end);
     if (world_.stopped()) return std::nullopt;
