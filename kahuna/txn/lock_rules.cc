@@ -51,7 +51,11 @@ LockVerdict write_meets(const LockTerms& write, bool exclusive, const LockTerms&
   }
   const bool can_claim = held.kind == LockKind::kRead && !is_optimistic(held);
   if (has_session || (is_optimistic(write) && (wounds || can_claim))) return kPass;
-  return write.restarts && write.is_prepare ? kRestart : kWait;
+  // LR3. An older transaction has lost its claim here, but may still have it in a later partition,
+  // where the younger one waits.
+  const bool may_be_awaited =
+      wounds && write.validates && held.kind == LockKind::kClaim && held.depth < kLastClaimDepth;
+  return write.restarts && (write.is_prepare || may_be_awaited) ? kRestart : kWait;
 }
 
 }  // namespace

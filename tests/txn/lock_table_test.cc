@@ -84,6 +84,21 @@ TEST_F(LockTableTest, TheWriteOfASessionWaitsForTheClaimThatTookItsLock) {
   EXPECT_TRUE(may_write(lock_request(30, "b", ""), kShortLock));
 }
 
+TEST_F(LockTableTest, AnOlderCommitRestartsAtAClaimThatHasLaterPartitions) {
+  LockRequest commit = plain_write("a", "");
+  commit.terms.restarts = commit.terms.validates = commit.terms.may_wound = true;
+  commit.terms.age = Timestamp(5);
+  LockRequest claim = lock_request(10, "a", "");
+  claim.terms = {
+      .kind = LockKind::kClaim, .owner = automatic_owner(Timestamp(10)), .age = Timestamp(10)};
+  ASSERT_TRUE(lock(claim));
+  EXPECT_EQ(table_.check(commit, kNow).verdict, LockVerdict::kRestart);
+  claim.ranges[0].from = commit.ranges[0].from = "b";
+  claim.terms.depth = kLastClaimDepth;
+  ASSERT_TRUE(lock(claim));
+  EXPECT_EQ(table_.check(commit, kNow).verdict, LockVerdict::kWait);
+}
+
 TEST_F(LockTableTest, OwnLocksDoNotBlockATransaction) {
   EXPECT_TRUE(lock(lock_request(10, "a", "c")));
   EXPECT_TRUE(lock(lock_request(10, "b", "d", /*exclusive=*/false)));
