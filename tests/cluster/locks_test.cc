@@ -136,7 +136,7 @@ TEST_F(SharedLocks, RecipesWork) {
     const Ran ran = run_kahuna({path}, "", "/bin/bash");
     EXPECT_EQ(ran.out, expected) << program << ran.err;
   }
-  EXPECT_EQ(recipes, 7u);
+  EXPECT_EQ(recipes, 9u);
 }
 
 }  // namespace
