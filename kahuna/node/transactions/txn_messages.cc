@@ -52,8 +52,11 @@ Response commit_response(const std::optional<TxnOutcome>& outcome, Result<bool> 
   if (outcome->verdict != Verdict::kCommitted) {
     if (valid) return {.answer = Answer::kNotSet, .body = refusal};
     // The abort is recorded, whatever has become of a Prepare.
-    if (did_it_happen(valid.error().code) == Happened::kUnknown)
+    if (did_it_happen(valid.error().code) == Happened::kUnknown) {
       valid.error().code = ErrorCode::kTimeout;
+      valid.error().text.insert(
+          0, "the transaction was aborted, and has changed nothing; in one of its steps, ");
+    }
     // This concerns another partition. A retry at another leader would find the abort, and report a
     // conflict, after which a Redis command would wait for as long as the outage lasts.
     if (valid.error().code == ErrorCode::kNotLeader)
