@@ -18,7 +18,7 @@ sys.path += [
     str(pathlib.Path(__file__).resolve().parents[1]),
     str(pathlib.Path(__file__).resolve().parents[1] / "gateway"),
 ]
-from harness import Cluster, Process, reserve_port, run, until
+from harness import Cluster, Process, reserve_port, until
 from harness.certificates import FOR_LOOPBACK, make_certificate
 from harness.redis_server import redis_server
 from harness.resp import Client, ErrorReply
