@@ -89,17 +89,23 @@ Result<std::vector<Watched>> watch(Suspend s, ServerContext& context, Watcher& w
       if (is_held) watcher.turn = std::move(turn);
     }
 
-  txn::Attempt attempt(sender, {.timeout = cluster.timeout(), .keys_max = kKeysMax});
-  TxnDatabase db(s, cluster, sender, attempt, *sender.charge,
-                 {cluster.host.clock->now(), [&] { sender.extend_deadline(cluster.deadline()); }});
-  RETURN_IF_ERROR(db.fetch(names, /*keeps_values=*/false));
-  std::vector<Watched> watched;
-  for (const std::string& name : names) {
-    RETURN_IF_ERROR(db.spend(kKeyWork));
-    watched.push_back({name, db.state_of(name).value_or(KeyState())});
+  for (const Time deadline = cluster.deadline();;) {
+    txn::Attempt attempt(sender, {.timeout = cluster.timeout(), .keys_max = kKeysMax});
+    TxnDatabase db(
+        s, cluster, sender, attempt, *sender.charge,
+        {cluster.host.clock->now(), [&] { sender.extend_deadline(cluster.deadline()); }});
+    const auto fetched = db.fetch(names, /*keeps_values=*/false);
+    // A concurrent write can end the read of several keys with a conflict.
+    if (!fetched && attempt.is_overtaken() && cluster.host.clock->now() < deadline) continue;
+    if (!fetched) return fail(fetched.error());
+    std::vector<Watched> watched;
+    for (const std::string& name : names) {
+      RETURN_IF_ERROR(db.spend(kKeyWork));
+      watched.push_back({name, db.state_of(name).value_or(KeyState())});
+    }
+    db.clear();
+    return watched;
   }
-  db.clear();
-  return watched;
 }
 
 void end_turn(ServerContext& context, Watcher& watcher) {
