@@ -102,12 +102,13 @@ class Selections(Project):
         self.assertEqual((self.root / "apt.log").read_text(), "browser\n")
 
     def test_failures_and_wrong_selections_fail(self) -> None:
-        self.add("fails", "seq 100; echo FAILED the cause; seq 100; exit 1")
+        self.add("fails", "seq 100; echo FAILED the cause; seq 3; echo '[  FAILED  ] Case'; seq 100; exit 1")
         self.add("crashes", "kill -KILL $$")
         self.append("tests/CMakeLists.txt", "kahuna_command_test(missing COMMAND no-such-program LABELS more)")
         self.dev("test", "-L", "more", status=1)
         self.assertCountEqual(self.output.rpartition("FAILED:")[2].split(), ["fails", "crashes", "missing"])
         self.assertIn("From the output of fails:\n  FAILED the cause\n  1\n", self.output)
+        self.assertIn("\n  3\n  [  FAILED  ] Case\n\n", self.output)
         self.assertEqual(self.dev("test", "--rerun-failed", "-E", "crashes", "-j1", status=1), {"fails", "missing"})
         self.assertEqual(self.dev("test", "--rerun-failed", "-L", "log", status=2), set())
         for words in ["-R", "nothing"], ["-L", "nothing"], ["-R", "("], ["log"], ["--ful"], ["--full", "-L", "log"]:

@@ -33,7 +33,9 @@ def print_failures(results: list[Result]) -> None:
             (place for place, line in enumerate(lines) if re.search(r"^(FAIL|Traceback|not ok)|: Failure$", line)),
             -LINES_SHOWN,
         )
-        print("\n  ".join([f"\nFrom the output of {result.test.name}:", *lines[first:][:LINES_SHOWN]]))
+        shown = lines[first:][:LINES_SHOWN]
+        end = next((place + 1 for place, line in enumerate(shown) if line.startswith("[  FAILED  ]")), None)
+        print("\n  ".join([f"\nFrom the output of {result.test.name}:", *shown[:end]]))
 
 
 def report(results: list[Result], is_strict: bool) -> list[str]:
