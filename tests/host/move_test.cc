@@ -39,7 +39,8 @@ class StreamMove : public HostTest {
   // Moves the server's stream after its first bytes, while both directions are full.
   void expect_whole_transfers(bool uses_tls) {
     Outgoing up(3 << 20), down(20 << 20);
-    // Only now, because making the texts can outlast the handshake's timeout under a sanitizer.
+    // Making the texts can outlast the handshake's timeout, and a loop reads its clock only in a turn.
+    run_for(Duration::millis(1));
     if (uses_tls) secure();
     server.on_bytes = [&] { server.pause(); };
     up.send_by(client);
