@@ -61,5 +61,6 @@ inline constexpr SemanticLevel kPackedHeadersLevel{12};   // in the journal
 inline constexpr SemanticLevel kFieldExpiryLevel{12};     // single fields of a Redis hash expire
 inline constexpr SemanticLevel kHeldKeysLevel{12};        // an import follows a Redis
 inline constexpr SemanticLevel kJoinedStringsLevel{12};   // strings below 1 MiB lie in pages
+inline constexpr SemanticLevel kLockPlacesLevel{12};  // a lock's queue passes to the next leader
 
 }  // namespace kahuna

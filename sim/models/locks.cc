@@ -4,7 +4,9 @@
 #include <algorithm>
 #include <list>
 #include <map>
+#include <ranges>
 
+#include "kahuna/client/partitions.h"
 #include "kahuna/client/scripts.h"
 #include "kahuna/client/transactions.h"
 #include "kahuna/partition/format/position.h"
@@ -54,7 +56,7 @@ class LockModel {
     if (random.chance(1, 2)) write_fenced();
   }
 
-  // Waiters come and go. A new leader would reorder them, so the test assumes calm.
+  // Waiters come and go. A leader's failure would reorder them, so the test assumes calm.
   void step_with_waiters() {
     RandomStream& random = test_.random();
     if (holders_.empty()) acquire(new_owner(), random.chance(1, 2));
@@ -75,6 +77,34 @@ class LockModel {
     else
       reenter_with_a_wait();
     settle();
+  }
+
+  // The waiters keep their order.
+  void move_leader_under_waiters() {
+    if (waiters_.size() < 2 || test_.limits().has_single_replicas ||
+        test_.state().workload.may_lack(kLockPlacesLevel))
+      return;
+    const auto survey = test_.call<client::Survey>("list the partitions", [&](auto done) {
+      client::list_partitions(test_.client(), std::move(done));
+    });
+    const std::string position =
+        partition::position_of(std::string(partition::kLockPrefix) + name_);
+    const client::Survey::Partition* holding = nullptr;
+    for (const auto& range : survey.partitions | std::views::drop(1))
+      if ((range.start_key.empty() ? partition::position_of_hash(range.start_hash)
+                                   : partition::position_of(range.start_key)) <= position)
+        holding = &range;
+    if (!holding || holding->voters.empty()) return;
+    const std::string& node = holding->voters[test_.random().below(holding->voters.size())];
+    const auto moved = test_.attempt<void>("move the leader to " + node, [&](auto done) {
+      test_.client().move_leader(holding->id, node, std::move(done));
+    });
+    if (moved && node != holding->leader) SOMETIMES(sim_model_moves_the_leader_of_waiters);
+    test_.sleep(test_.tolerance());
+    while (test_.going() && !waiters_.empty()) {
+      unlock("");
+      settle();
+    }
   }
 
   // The waiters move to the new partition, in any order.
@@ -400,6 +430,7 @@ void test_locks(ModelTest& test) {
   for (int step = 0; step < 18 && test.going(); ++step) model.step();
   if (!test.is_healed()) return;
   for (int step = 0; step < 14 && test.going(); ++step) model.step_with_waiters();
+  if (test.random().chance(1, 2)) model.move_leader_under_waiters();
   model.split_under_waiters();
   if (test.random().chance(1, 3)) model.keep();
 }

@@ -59,6 +59,40 @@ TEST_F(SharedLocks, AreGivenInTheOrderOfTheQueue) {
   EXPECT_EQ(text, "0\n1\n2\n");
 }
 
+TEST(Locks, KeepTheirQueueWhenTheLeaderMoves) {
+  Cluster cluster(3, {"--partitions", "1"});
+  cluster.start_all();
+  ASSERT_TRUE(cluster.await_ready()) << cluster.log(0);
+  const std::string owner = cluster.run({"lock", "queue", "--ttl", "5m"}).out.substr(0, 32);
+  const auto await_waiting = [&](int count) {
+    const std::string shown = "\"waiting\":" + std::to_string(count);
+    for (int i = 0; i < 1000; ++i)
+      if (cluster.run({"locks", "queue", "--json"}).out.find(shown) != std::string::npos)
+        return true;
+    return false;
+  };
+  std::vector<std::unique_ptr<Process>> waiting;
+  for (int i = 1; i <= 6; ++i) {
+    const std::string append = "printf " + std::to_string(i) + " >> " + cluster.place() + "/order";
+    waiting.push_back(std::make_unique<Process>(
+        std::vector<std::string>{"lock", "queue", "--endpoints", cluster.endpoints(), "--", "sh",
+                                 "-c", append},
+        cluster.place() + "/waiter" + std::to_string(i) + ".log"));
+    ASSERT_TRUE(await_waiting(i));
+    if (i % 2 == 1) continue;
+    ASSERT_EQ(cluster.run({"move-leader", "1", "n" + std::to_string(i / 2)}).status, 0);
+    // The former leader sends the places once it knows the next one.
+    ASSERT_TRUE(cluster.await_ready());
+    std::this_thread::sleep_for(std::chrono::milliseconds(200));
+    ASSERT_TRUE(await_waiting(i));
+  }
+  EXPECT_EQ(cluster.run({"unlock", "queue", "--owner", owner}).status, 0);
+  for (auto& waiter : waiting) EXPECT_EQ(waiter->wait(Duration::seconds(30)), 0);
+  std::string order;
+  std::ifstream(cluster.place() + "/order") >> order;
+  EXPECT_EQ(order, "123456");
+}
+
 // Another client takes it by force: the holder learns it when it renews, and stops the program.
 TEST_F(SharedLocks, StopTheProgramWhenTheyAreLost) {
   Process holder(

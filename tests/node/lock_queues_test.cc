@@ -1,4 +1,4 @@
-// The place of a waiter between two of its requests.
+// A waiter that sends several requests.
 #include "kahuna/node/services/lock_queues.h"
 
 #include <gtest/gtest.h>
@@ -18,22 +18,27 @@ class LockQueuesTest : public testing::Test {
     acquire("first", 100);
     node_.advance(pause);
     const auto second = acquire("second", 3'000), first = acquire("first", 3'000);
-    send(partition::kUnlock, make_body([](auto& builder) {
-           return locks::CreateOwner(builder, bytes_in(builder, "holder"));
-         }));
+    unlock("holder");
     const auto holds = [](const auto& reply) {
       return *reply && (*reply)->answer == Answer::kDone;
     };
     return std::string(holds(first) ? "first" : "") + (holds(second) ? "second" : "");
   }
 
- private:
   TxnNode::Told acquire(std::string_view owner, uint64_t wait_ms) {
     return send(partition::kLock, make_body([&](auto& builder) {
                   return locks::CreateAcquire(builder, bytes_in(builder, owner), /*ttl_ms=*/60'000,
                                               /*shared=*/false, /*about=*/0, wait_ms);
                 }));
   }
+  void unlock(std::string_view owner) {
+    send(partition::kUnlock, make_body([&](auto& builder) {
+           return locks::CreateOwner(builder, bytes_in(builder, owner));
+         }));
+  }
+  uint32_t waiting() const { return queues_.waiting(std::string(partition::kLockPrefix) + "job"); }
+
+ private:
   TxnNode::Told send(CommandKind kind, std::string body) {
     Request request{.command = {.kind = kind,
                                 .operation = TxnNode::next_id(),
@@ -55,6 +60,29 @@ TEST_F(LockQueuesTest, TheOnlyWaiterKeepsItsPlace) {
 
 TEST_F(LockQueuesTest, AKeptPlaceExpires) {
   EXPECT_EQ(next_holder(node::LockQueues::kPlaceKept + 1_s), "second");
+}
+
+TEST_F(LockQueuesTest, AnOwnerWithTwoRequestsCountsOnce) {
+  acquire("holder", 0);
+  acquire("retries", 100);
+  acquire("retries", 3'000);
+  acquire("other", 3'000);
+  EXPECT_EQ(waiting(), 2u);
+  unlock("other");
+  EXPECT_EQ(waiting(), 1u);
+}
+
+TEST_F(LockQueuesTest, AnOwnerThatGivesUpEndsAllItsRequests) {
+  acquire("holder", 0);
+  const auto first = acquire("retries", 3'000), second = acquire("retries", 3'000);
+  const auto other = acquire("other", 3'000);
+  unlock("retries");
+  unlock("holder");
+  ASSERT_TRUE(*first && *second && *other);
+  EXPECT_FALSE((*first)->ok());
+  EXPECT_FALSE((*second)->ok());
+  EXPECT_EQ((*other)->answer, Answer::kDone);
+  EXPECT_EQ(waiting(), 0u);
 }
 
 }  // namespace

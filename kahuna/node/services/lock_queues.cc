@@ -16,6 +16,10 @@ static Response connection_closed() {
   return {.error = {ErrorCode::kUnavailable, "the waiter's connection has closed"}};
 }
 
+static Response gave_up() {
+  return {.error = {ErrorCode::kInvalid, "its owner has given up waiting for the lock"}};
+}
+
 LockQueues::LockQueues(Host& host, Service& service) : host_(host), service_(service) {
   const auto serve = [this](Call&& call) {
     add(std::move(call.request), std::move(call.responder), std::move(call.done));
@@ -46,6 +50,7 @@ LockQueues::LockQueues(Host& host, Service& service) : host_(host), service_(ser
                                                           const std::string& body, bool ephemeral) {
                  on_unlock(id_of(lock, ephemeral), body);
                }});
+  serve_handovers();
 }
 
 LockQueues::~LockQueues() {
@@ -59,6 +64,14 @@ LockQueues::Waiter* LockQueues::find(Queue& queue, uint64_t number) {
   return nullptr;
 }
 
+std::unique_ptr<LockQueues::Waiter> LockQueues::remove(Queue& queue, size_t at) {
+  std::unique_ptr<Waiter> waiter = std::move(queue.waiters[at]);
+  queue.waiters.erase(queue.waiters.begin() + static_cast<ptrdiff_t>(at));
+  if (--queue.owners[waiter->owner] == 0) queue.owners.erase(waiter->owner);
+  host_.clock->cancel(waiter->timer);
+  return waiter;
+}
+
 uint64_t LockQueues::place_for(Queue& queue, const std::string& owner) {
   const Time now = host_.clock->now();
   std::erase_if(queue.left, [now](const Left& left) { return left.until < now; });
@@ -66,16 +79,21 @@ uint64_t LockQueues::place_for(Queue& queue, const std::string& owner) {
                                  [&](const Left& left) { return left.owner == owner; });
   if (kept == queue.left.end()) return next_++;
   SOMETIMES(waiter_keeps_its_place);
-  const uint64_t number = kept->number;
+  const uint64_t place = kept->place;
   queue.left.erase(kept);
-  return number;
+  return place;
 }
 
 void LockQueues::keep_place(const std::string& lock, Queue& queue, const Waiter& waiter,
                             Time returns_by) {
+  queue.left.push_back({waiter.owner, waiter.place, schedule_erasure(lock), returns_by});
+}
+
+// Returns the end of a place that is kept from now on.
+Time LockQueues::schedule_erasure(const std::string& lock) {
   const Time until = host_.clock->now() + kPlaceKept;
-  queue.left.push_back({waiter.owner, waiter.number, until, returns_by});
   host_.clock->call_at(until, lifetime_.guard([this, lock] { erase_if_unused(lock); }));
+  return until;
 }
 
 // LKQ3. The only waiter keeps its place too.
@@ -116,9 +134,11 @@ void LockQueues::add(Request&& request, CountedPtr<Responder> responder, Done do
   const std::string lock = id_of(request.command.key, request.ephemeral);
   if (!responder->is_there()) return done(connection_closed());
   Queue& queue = queues_[lock];
+  queue.is_sent = false;
   auto waiter = std::make_unique<Waiter>();
   waiter->owner = partition::lock_owner(request.command.body);
-  waiter->number = place_for(queue, waiter->owner);
+  waiter->number = next_++;
+  waiter->place = place_for(queue, waiter->owner);
   waiter->shared = partition::is_shared(request.command.body);
   waiter->since = host_.clock->now();
   waiter->has_waited = !queue.waiters.empty();
@@ -133,10 +153,10 @@ void LockQueues::add(Request&& request, CountedPtr<Responder> responder, Done do
   waiter->timer =
       host_.clock->call_at(host_.clock->now() + wait,
                            [this, lock, number = waiter->number] { on_time_over(lock, number); });
-  const auto place =
-      std::find_if(queue.waiters.begin(), queue.waiters.end(),
-                   [&](const auto& other) { return other->number > waiter->number; });
+  const auto place = std::find_if(queue.waiters.begin(), queue.waiters.end(),
+                                  [&](const auto& other) { return other->place > waiter->place; });
   Waiter& added = **queue.waiters.insert(place, std::move(waiter));
+  ++queue.owners[added.owner];
   added.last = closed_;
   attempt(lock, queue, added);
 }
@@ -146,10 +166,10 @@ void LockQueues::attempt(const std::string& lock, Queue& queue, Waiter& waiter) 
       queue.waiters.front().get() == &waiter ||
       (waiter.shared &&
        std::all_of(queue.waiters.begin(), queue.waiters.end(), [&](const auto& other) {
-         return other->shared || other->number >= waiter.number;
+         return other->shared || other->place >= waiter.place;
        }));
   const bool awaits_a_return = std::ranges::any_of(queue.left, [&](const Left& left) {
-    return left.number < waiter.number && host_.clock->now() < left.returns_by;
+    return left.place < waiter.place && host_.clock->now() < left.returns_by;
   });
   const bool first = leads_queue && !awaits_a_return;
   const LockAttempt as = waiter.last ? LockAttempt::kOnly
@@ -201,7 +221,7 @@ void LockQueues::on_answer(const std::string& lock, uint64_t number, Response&& 
   waiter->under_way = false;
   if (response.ok() && response.answer == Answer::kWaits) {
     if (waiter->given_up)
-      response = {.error = {ErrorCode::kInvalid, "its owner has given up waiting for the lock"}};
+      response = gave_up();
     else if (waiter->is_gone())
       response = connection_closed();
   }
@@ -218,9 +238,7 @@ void LockQueues::on_answer(const std::string& lock, uint64_t number, Response&& 
 }
 
 void LockQueues::answer(const std::string& lock, Queue& queue, size_t at, Response&& response) {
-  const std::unique_ptr<Waiter> waiter = std::move(queue.waiters[at]);
-  queue.waiters.erase(queue.waiters.begin() + static_cast<ptrdiff_t>(at));
-  host_.clock->cancel(waiter->timer);
+  const std::unique_ptr<Waiter> waiter = remove(queue, at);
   // A hold that was granted long ago may be over.
   const bool granted = response.ok() && response.answer == Answer::kDone && !response.replayed;
   const Time now = host_.clock->now();
@@ -254,9 +272,7 @@ void LockQueues::offer(const std::string& lock) {
       continue;
     }
     SOMETIMES(waiter_has_gone);
-    host_.clock->cancel(waiter.timer);
-    const std::unique_ptr<Waiter> gone = std::move(queue.waiters[at]);
-    queue.waiters.erase(queue.waiters.begin() + static_cast<ptrdiff_t>(at));
+    const std::unique_ptr<Waiter> gone = remove(queue, at);
     keep_place(lock, queue, *gone, {});
     gone->done(connection_closed());
   }
@@ -280,14 +296,15 @@ void LockQueues::on_unlock(const std::string& lock, const std::string& body) {
   const auto found = queues_.find(lock);
   if (found == queues_.end()) return;
   const std::string owner = partition::unlocking_owner(body);
-  auto& waiters = found->second.waiters;
-  const auto own = std::find_if(waiters.begin(), waiters.end(),
-                                [&](const auto& waiter) { return waiter->owner == owner; });
-  if (!owner.empty() && own != waiters.end()) (*own)->given_up = true;
-  if (!owner.empty() && own != waiters.end() && !(*own)->under_way) {
+  std::vector<uint64_t> idle;
+  for (const auto& waiter : found->second.waiters) {
+    if (owner.empty() || waiter->owner != owner) continue;
+    waiter->given_up = true;
+    if (!waiter->under_way) idle.push_back(waiter->number);
+  }
+  for (const uint64_t number : idle) {
     SOMETIMES(waiter_gives_up);
-    answer(lock, found->second, static_cast<size_t>(own - waiters.begin()),
-           Response{.error = {ErrorCode::kInvalid, "its owner has given up waiting for the lock"}});
+    on_answer(lock, number, gave_up());
   }
   freed(lock);
 }
@@ -312,16 +329,15 @@ void LockQueues::on_time_over(const std::string& lock, uint64_t number) {
 // Waiters with a proposal in flight learn it from their responses.
 void LockQueues::refuse_idle(const std::string& lock, Queue& queue, const Error& error) {
   std::vector<std::unique_ptr<Waiter>> refused;
-  for (auto& waiter : queue.waiters) {
-    waiter->last = true;
-    if (!waiter->under_way) refused.push_back(std::move(waiter));
+  for (size_t at = 0; at < queue.waiters.size();) {
+    queue.waiters[at]->last = true;
+    if (queue.waiters[at]->under_way)
+      ++at;
+    else
+      refused.push_back(remove(queue, at));
   }
-  std::erase(queue.waiters, nullptr);
   if (queue.waiters.empty()) queues_.erase(lock);
-  for (auto& waiter : refused) {
-    host_.clock->cancel(waiter->timer);
-    waiter->done(Response{.error = error});
-  }
+  for (auto& waiter : refused) waiter->done(Response{.error = error});
 }
 
 void LockQueues::leader_changed() {
@@ -335,12 +351,15 @@ void LockQueues::leader_changed() {
   for (const std::string& lock : lost) {
     SOMETIMES(waiters_for_a_lock_lose_their_leader);
     if (const auto found = queues_.find(lock); found != queues_.end())
+      send_places(lock, found->second);
+    if (const auto found = queues_.find(lock); found != queues_.end())
       refuse_idle(lock, found->second,
                   {ErrorCode::kNotLeader, "the lock's partition has another leader now"});
   }
 }
 
 void LockQueues::close() {
+  leader_changed();  // a node that stops has just handed its partitions over
   closed_ = true;
   for (auto& [lock, queue] : queues_)
     for (auto& waiter : queue.waiters) waiter->last = true;
@@ -357,7 +376,7 @@ void LockQueues::close() {
 
 uint32_t LockQueues::waiting(std::string_view lock) const {
   const auto found = queues_.find(lock);
-  return found == queues_.end() ? 0 : static_cast<uint32_t>(found->second.waiters.size());
+  return found == queues_.end() ? 0 : static_cast<uint32_t>(found->second.owners.size());
 }
 
 }  // namespace kahuna::node

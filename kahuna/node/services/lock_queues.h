@@ -3,9 +3,11 @@
 //
 //   LKQ1 an unlock and the next request enter the log together, so a lock changes hands in the time of one write;
 //   LKQ2 the partition remembers every response, so a later copy of the request gets no lock;
-//   LKQ3 a client that retries soon keeps its place. A change of leaders resets the places;
+//   LKQ3 a client that retries soon keeps its place. A former leader sends the places to the next one
+//        (lock_queues_handover.cc), so only a leader's failure, a split or a merge resets them;
 //   LKQ4 a request whose connection has closed is not proposed again. Its withdrawal releases no hold, because
-//        the client may have retried over another connection.
+//        the client may have retried over another connection;
+//   LKQ5 a retry through another node may queue an owner twice. The owner counts once, and gives up both.
 //
 // Each loop has one, for its partitions.
 #pragma once
@@ -52,6 +54,7 @@ class LockQueues {
   void leader_changed();
   // From now on no request waits here.
   void close();
+  // The number of owners that wait.
   uint32_t waiting(std::string_view lock) const;
   // For each lock, the waiter that is next.
   std::vector<LockWait> first_waiters() const;
@@ -63,7 +66,8 @@ class LockQueues {
 
  private:
   struct Waiter {
-    uint64_t number = 0;
+    uint64_t number = 0;  // identifies it
+    uint64_t place = 0;
     Request request;
     CountedPtr<Responder> responder;
     Done done;
@@ -82,20 +86,23 @@ class LockQueues {
   };
   struct Left {
     std::string owner;
-    uint64_t number;
+    uint64_t place;
     Time until;
     Time returns_by = {};  // until then no later waiter gets the lock
   };
   struct Queue {
-    std::deque<std::unique_ptr<Waiter>> waiters;  // ascending by number
+    std::deque<std::unique_ptr<Waiter>> waiters;  // ascending by place
     std::deque<Left> left;                        // places that are kept
+    std::map<std::string, uint32_t> owners;       // how many of `waiters` each has
     uint64_t freed = 0;
+    bool is_sent = false;  // to the next leader
   };
   using Queues = std::map<std::string, Queue, std::less<>>;
 
   void withdraw(const std::string& lock, const partition::Command& command);
   uint64_t place_for(Queue& queue, const std::string& owner);
   void keep_place(const std::string& lock, Queue& queue, const Waiter& waiter, Time returns_by);
+  Time schedule_erasure(const std::string& lock);
   void erase_if_unused(const std::string& lock);
   void attempt(const std::string& lock, Queue& queue, Waiter& waiter);
   // Checks whether a waiter that is not next holds the lock already, so that queued requests cause no writes.
@@ -106,13 +113,19 @@ class LockQueues {
   // Offers the lock to the next waiters.
   void offer(const std::string& lock);
   void answer(const std::string& lock, Queue& queue, size_t at, Response&& response);
+  void serve_handovers();
+  void send_places(const std::string& lock, Queue& queue);
+  void send_until_accepted(Request request, Time began);
+  void adopt_places(const std::string& lock, const std::string& body);
   void refuse_idle(const std::string& lock, Queue& queue, const Error& error);
   static Waiter* find(Queue& queue, uint64_t number);
+  std::unique_ptr<Waiter> remove(Queue& queue, size_t at);
 
   Host& host_;
   Service& service_;
   Queues queues_;
-  uint64_t next_ = 1;
+  // Places of arrivals rise from the middle. Those from a former leader lie below it.
+  uint64_t next_ = uint64_t{1} << 63, first_ = next_;
   bool closed_ = false;
   Lifetime lifetime_;
 };
