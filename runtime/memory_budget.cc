@@ -68,7 +68,11 @@ Result<> MemoryAccount::admit(size_t more, size_t held, size_t margin) const {
   const bool has_share =
       is_signed_in() || (bytes_ + more <= share_before_sign_in(capacity) &&
                          budget.totals_->used_before_sign_in + more <= capacity / 8);
-  if (has_share && budget.used() + more <= level_for(held, capacity) + margin) return {};
+  // MB5 spares a buffer, which has a margin: admitted work must end.
+  const bool yields = margin == 0 && held > capacity / 32 && budget.totals_->is_near_limit &&
+                      budget.used() > bytes_ + capacity / 3;
+  if (yields) SOMETIMES(large_holder_yields_near_the_limit);
+  if (has_share && !yields && budget.used() + more <= level_for(held, capacity) + margin) return {};
   SOMETIMES(memory_budget_refuses);
   ++budget.totals_->refusals;
   if (!is_signed_in() && pending_sign_ins == 0 && bytes_ + more > share_before_sign_in(capacity))

@@ -4,7 +4,8 @@
 //   MB1 bytes are charged before they are allocated, and a charge returns them when it is destroyed;
 //   MB2 the more a holder has, the earlier it is refused. So large holders leave room for small ones;
 //   MB3 an account is never refused its first kGuaranteedBytes. Health checks rely on that;
-//   MB4 accounts that have not signed in have a small share each, and a small share together.
+//   MB4 accounts that have not signed in have a small share each, and a small share together;
+//   MB5 while the process is near its limit, a large holder gets more only if the others have a third at most.
 //
 // All three live on one event loop. The budgets of a node's loops share one capacity, and each knows the use of
 // another within 1/1024 of it. Nothing here waits: a holder that is refused tries again later,
@@ -33,9 +34,12 @@ class MemoryBudget final : public Counted {
   struct Totals {
     std::atomic<size_t> used = 0, used_before_sign_in = 0;
     std::atomic<uint64_t> refusals = 0;
+    std::atomic<bool> is_near_limit = false;
   };
   // Before the first charge. The other budgets with these totals have the same capacity.
   void share(std::shared_ptr<Totals> totals) { totals_ = std::move(totals); }
+
+  void set_near_limit(bool is_near) { totals_->is_near_limit = is_near; }  // MB5
 
   size_t capacity() const { return capacity_; }
   size_t used() const { return totals_->used.load(std::memory_order_relaxed) - published_ + used_; }

@@ -44,6 +44,18 @@ TEST_F(Budget, LargeHoldersLeaveRoomForSmallerOnes) {
   EXPECT_LE(budget->used(), budget->capacity());
 }
 
+TEST_F(Budget, LargeHoldersGetLessNearTheLimitOfTheProcess) {
+  budget->set_near_limit(true);
+  EXPECT_TRUE(open().take(300 * kMiB)) << "a single request keeps its limit";
+  fill(20 * kMiB);
+  EXPECT_LE(budget->used(), (budget->capacity() / 3) + (20 * kMiB));
+  EXPECT_EQ(code_of(open().take(20 * kMiB)), ErrorCode::kOverloaded);
+  EXPECT_TRUE(open().take(16 * kMiB));
+  EXPECT_TRUE(open().hold(20 * kMiB)) << "a reply to admitted work";
+  budget->set_near_limit(false);
+  EXPECT_TRUE(open().take(20 * kMiB));
+}
+
 TEST_F(Budget, ARequestThatCanNeverFitIsTooLarge) {
   MemoryCharge charge = open();
   Result<> taken;

@@ -82,6 +82,11 @@ struct WritesSlowed {
   Duration interval;
 };
 
+// Whether the process is near its limit of memory (replica/memory_policy.h).
+struct MemoryShort {
+  bool is_short;
+};
+
 // The node must stop.
 struct StorageFailed {
   Error reason;
@@ -107,7 +112,8 @@ using ReplicaEvent =
     std::variant<LeaderChanged, MetaServing, MetaApplied, MapRecordWritten, LeaseExpired,
                  LockExpired, AbandonedTransaction, CollectionWritten, RangeChanged, SplitSaved,
                  PartitionFrozen, PartitionAbsorbed, ShapeChanged, StorageFailed, DiskFull,
-                 DiskStalled, DamageNotice, SlowDiskNotice, WritesSlowed, ReplicaHashed>;
+                 DiskStalled, DamageNotice, SlowDiskNotice, WritesSlowed, MemoryShort,
+                 ReplicaHashed>;
 
 class ReplicaEvents {
  public:

@@ -22,7 +22,7 @@ constexpr Duration kPausedWriteInterval = Duration::millis(100);
 // Between these parts of the node's limit, the cache of keys shrinks to its least size.
 constexpr size_t kShrinkingPercent = 66, kShrunkPercent = 84;
 constexpr size_t kPausingPercent = 50;  // below it, the log may take the memory of other parts
-constexpr size_t kTightPercent = 75;
+constexpr size_t kTightPercent = 75, kShortPercent = 80;
 
 }  // namespace
 
@@ -85,7 +85,10 @@ void MemoryPolicy::review() {
   if (FAULT_POINT(memory_seems_to_demand_slower_writes))
     interval = std::max(interval, Duration::millis(2));
   if (std::exchange(write_interval_, interval) != interval) groups_.publish(WritesSlowed{interval});
-  if (highest >= kFreeingPressure || is_log_large_ || is_log_full_ || interval > Duration())
+  const bool is_short = percent >= kShortPercent || FAULT_POINT(memory_for_requests_seems_short);
+  if (std::exchange(is_short_, is_short) != is_short) groups_.publish(MemoryShort{is_short});
+  if (highest >= kFreeingPressure || is_log_large_ || is_log_full_ || is_short ||
+      interval > Duration())
     review_soon();
 }
 

@@ -9,7 +9,8 @@
 //   MEM4 the cache of keys gets what replies and intents leave, and less while the process is near
 //        its limit;
 //   MEM5 the log stays in memory until a flush. So greedy writers pause while a flush is far behind;
-//   MEM6 a follower that is near its limit meanwhile drops large appends. Its leaders send them again.
+//   MEM6 a follower that is near its limit meanwhile drops large appends. Its leaders send them again;
+//   MEM7 a process that is near its limit admits fewer large requests (MB5 of runtime/memory_budget.h).
 #pragma once
 
 #include "kahuna/node/replica/options.h"
@@ -67,7 +68,7 @@ class MemoryPolicy {
   uint8_t pressure_ = 0, peer_pressure_ = 0;  // the latter is the highest of all peers
   Time peer_pressure_until_;
   Duration write_interval_;  // as published
-  bool is_log_large_ = false, is_log_full_ = false, is_near_limit_ = false;
+  bool is_log_large_ = false, is_log_full_ = false, is_near_limit_ = false, is_short_ = false;
   Timer timer_{*host_.clock};
 };
 

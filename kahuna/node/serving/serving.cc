@@ -89,6 +89,8 @@ void Serving::subscribe() {
   });
   events.subscribe<WritesSlowed>(
       [this](const auto& event) { service.admission().space_writes(event.interval); });
+  events.subscribe<MemoryShort>(
+      [this](const auto& event) { service.budget()->set_near_limit(event.is_short); });
   events.subscribe<LeaseExpired>([this](const auto& event) { leases_.finish(event.lease); });
   events.subscribe<LockExpired>([this](const auto& event) {
     lock_queues_.freed(LockQueues::id_of(event.lock, event.ephemeral));
