@@ -159,8 +159,10 @@ rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
   o.max_subcompactions = env ? 1 : static_cast<uint32_t>(std::clamp(options.jobs / 2, 1, 4));
   o.level0_file_num_compaction_trigger = options.level0_tables;
   o.max_bytes_for_level_base = 16 * options.write_buffer_bytes;
-  o.level0_slowdown_writes_trigger = std::min(48, options.level0_tables_max);
-  o.level0_stop_writes_trigger = options.level0_tables_max;
+  // A scan or a compaction holds one block of each table of level 0, and a block may be a value of 1 MiB.
+  const int blocks_cached = static_cast<int>(options.block_cache_bytes >> 20);
+  o.level0_stop_writes_trigger = std::min(options.level0_tables_max, std::max(blocks_cached, 24));
+  o.level0_slowdown_writes_trigger = std::min(48, o.level0_stop_writes_trigger);
   o.soft_pending_compaction_bytes_limit = 0;
   o.hard_pending_compaction_bytes_limit = 0;
   o.compression = rocksdb::kLZ4Compression;

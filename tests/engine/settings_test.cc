@@ -22,5 +22,18 @@ TEST(RocksSettings, OnlyALargeNodeHasReadaheadBuffersForACompaction) {
   EXPECT_EQ(readahead_of_level0(32 * kSettingsMebibyte), 64 * kSettingsMebibyte);
 }
 
+int level0_limit(size_t block_cache_mib) {
+  RocksOptions options;
+  options.block_cache_bytes = block_cache_mib * kSettingsMebibyte;
+  return rocks_settings(options, nullptr, std::make_shared<RowsNeeded>(), nullptr)
+      .level0_stop_writes_trigger;
+}
+
+TEST(RocksSettings, ASmallCacheAllowsFewerTablesInLevel0) {
+  EXPECT_EQ(level0_limit(10), 24);
+  EXPECT_EQ(level0_limit(40), 40);
+  EXPECT_EQ(level0_limit(512), 64);
+}
+
 }  // namespace
 }  // namespace kahuna::engine
