@@ -8,6 +8,7 @@
 #include "kahuna/node/client/router_sender.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/txn/lock_rules.h"
+#include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
 namespace {
@@ -38,7 +39,6 @@ void release(Cluster& cluster, const Turn& turn) {
 // Waits in the queues of the turn's keys. False: the WATCH goes on without a turn.
 Result<bool> claim(Suspend s, ServerContext& context, node::RouterSender& sender, Turn& turn) {
   Cluster& cluster = context.cluster;
-  const Time began = cluster.host.clock->now();
   for (;;) {
     txn::Attempt attempt(sender, {.one_partition = true, .restarts = true}, turn.age,
                          {.claims = claims_of(turn, /*are_held=*/false)});
@@ -52,10 +52,22 @@ Result<bool> claim(Suspend s, ServerContext& context, node::RouterSender& sender
     if (!attempt.is_overtaken() || sender.charge->is_abandoned()) return false;
   }
   const Time now = cluster.host.clock->now();
-  turn.lasts = std::min(txn::kShortLock + (now - began), kClaimMax);
+  turn.lasts = std::min(txn::kShortLock + (now - turn.began), kClaimMax);
   if (turn.age && context.port->turns.begin(turn, now)) return true;
   release(cluster, turn);
   return false;
+}
+
+// WT4
+void on_turn_failed(WatchTurns& turns, Watcher::Failures& failures, Turn& turn, Time now) {
+  constexpr int kFailuresMax = 3;
+  failures.wasted = failures.wasted + (now - turn.since);
+  failures.age = turn.age;
+  if (turn.is_own && ++failures.count < kFailuresMax) {
+    SOMETIMES(redis_failed_turn_keeps_its_age);
+    return;
+  }
+  turns.settle(turn, std::exchange(failures, {}).wasted);
 }
 
 std::set<std::string> keys_of(const Unit& unit) {
@@ -85,6 +97,10 @@ Result<std::vector<Watched>> watch(Suspend s, ServerContext& context, Watcher& w
   if (!watcher.turn && cluster.is_upgraded(kQueueLevel))
     if (auto turn = context.port->turns.take(names, watcher.has_lost, cluster.host.clock->now())) {
       watcher.has_lost = false;
+      if (!turn->is_own || watcher.failures.count == 0)
+        watcher.failures = {.began = cluster.host.clock->now()};
+      turn->age = watcher.failures.age;
+      turn->began = watcher.failures.began;
       ASSIGN_OR_RETURN(const bool is_held, claim(s, context, sender, *turn));
       if (is_held) watcher.turn = std::move(turn);
     }
@@ -129,7 +145,10 @@ Result<Replies> submit_watched(Suspend s, ServerContext& context, Watcher& watch
     unit.held = claims_of(*turn, /*are_held=*/true);
   }
   Result<Replies> replies = submit(s, context, unit);
-  if (turn && !(replies && *replies)) turns.settle(*turn, clock.now() - turn->since);
+  if (turn && !(replies && *replies))
+    on_turn_failed(turns, watcher.failures, *turn, clock.now());
+  else
+    watcher.failures = {};
   watcher.has_lost = replies && !*replies && may_write;
   if (watcher.has_lost) turns.on_lost(keys_of(unit), clock.now());
   return replies;

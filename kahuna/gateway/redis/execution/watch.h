@@ -15,7 +15,14 @@ namespace kahuna::gateway::redis {
 
 // The state of a connection that outlasts its watches. Its commands' fibers share it.
 struct Watcher {
-  bool has_lost = false;     // its last EXEC has failed for a watched key
+  bool has_lost = false;  // its last EXEC has failed for a watched key
+  // Its own turns that have failed in a row, and are not charged yet (WT4).
+  struct Failures {
+    int count = 0;
+    Timestamp age;
+    Time began;  // the first one's claim
+    Duration wasted;
+  } failures;
   std::optional<Turn> turn;  // its claim is held
 };
 

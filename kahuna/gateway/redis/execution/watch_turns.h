@@ -6,7 +6,9 @@
 //   WT2 a turn claims all keys of that EXEC at once, so further WATCH commands need no claim;
 //   WT3 a turn without a write blocks further turns at its keys for kBackoff times its length.
 //       The losers' own turns and those of other connections back off apart, so an idle watcher
-//       does not take the turns of a writing one. Together they waste a tenth of a key's time.
+//       does not take the turns of a writing one. Together they waste a tenth of a key's time;
+//   WT4 an older transaction may take a turn's keys. So the loser's next two turns keep that age,
+//       and only the third failure in a row is charged, for all three.
 //
 // The loops of a node share one. It sends no request.
 #pragma once
@@ -29,6 +31,7 @@ struct Turn {
   // From the grant of its claim:
   Timestamp age;
   Time since;
+  Time began;        // of its claim, or of the first one with its age
   Duration lasts;    // at most
   Duration backoff;  // that its keys are charged with
 };
