@@ -63,7 +63,8 @@ void on_turn_failed(WatchTurns& turns, Watcher::Failures& failures, Turn& turn, 
   constexpr int kFailuresMax = 3;
   failures.wasted = failures.wasted + (now - turn.since);
   failures.age = turn.age;
-  if (turn.is_own && ++failures.count < kFailuresMax) {
+  // A slow client may have outlasted its claim, and would block the keys again.
+  if (turn.is_own && ++failures.count < kFailuresMax && failures.wasted < txn::kShortLock) {
     SOMETIMES(redis_failed_turn_keeps_its_age);
     return;
   }
