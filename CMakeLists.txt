@@ -1,6 +1,6 @@
 cmake_minimum_required(VERSION 3.25)
 # After a change of the version, run clients/generate.py.
-project(kahuna VERSION 0.4.0 LANGUAGES CXX C)
+project(kahuna VERSION 0.5.0 LANGUAGES CXX C)
 
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)

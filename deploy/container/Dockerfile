@@ -1,4 +1,4 @@
-# ./dev package && docker build -t kahuna:0.4.0 -f deploy/container/Dockerfile build/package
+# ./dev package && docker build -t kahuna:0.5.0 -f deploy/container/Dockerfile build/package
 # The image takes the archive of its own architecture (docs/guides/install.md).
 FROM debian:13-slim
 
@@ -7,7 +7,7 @@ FROM debian:13-slim
 RUN --mount=type=bind,target=/package \
     useradd --uid 10001 --user-group --no-log-init --home-dir /var/lib/kahuna --shell /usr/sbin/nologin kahuna \
     && install -d -o kahuna -g root -m 775 /var/lib/kahuna \
-    && tar -xzf /package/kahuna-0.4.0-linux-"$(uname -m)".tar.gz -C /usr --strip-components=1 --no-overwrite-dir \
+    && tar -xzf /package/kahuna-0.5.0-linux-"$(uname -m)".tar.gz -C /usr --strip-components=1 --no-overwrite-dir \
     && apt-get update \
     && apt-get install -y --no-install-recommends curl ca-certificates \
     && rm -rf /var/lib/apt/lists/*

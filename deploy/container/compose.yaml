@@ -2,7 +2,7 @@
 name: kahuna
 
 x-node: &node
-  image: kahuna:0.4.0
+  image: kahuna:0.5.0
   pull_policy: never
   restart: unless-stopped
   stop_grace_period: 90s

@@ -76,7 +76,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: "kahuna"}
       containers:
         - name: kahuna
-          image: "kahuna:0.4.0"
+          image: "kahuna:0.5.0"
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

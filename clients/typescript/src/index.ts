@@ -26,4 +26,4 @@ export type { Watch, WatchEvent, WatchOptions } from './watches';
 export type { Conditions, PutOptions } from './writes';
 
 /** The release of this client. Written by clients/generate.py. */
-export const VERSION = '0.4.0';
+export const VERSION = '0.5.0';

@@ -1,6 +1,6 @@
 # docs/guides/kubernetes.md explains the tasks. The release's name is that of the Service and of the pods.
 
-image: kahuna:0.4.0
+image: kahuna:0.5.0
 imagePullSecrets: []
 
 # 1 to 25. The first three pods found the cluster. Lowering it removes the last members first.

@@ -25,7 +25,7 @@ from ._scripts import ScriptResult
 from ._values import Entry
 from ._watches import Event
 
-__version__ = "0.4.0"  # written by clients/generate.py
+__version__ = "0.5.0"  # written by clients/generate.py
 
 __all__ = [
     "AccessDenied",
