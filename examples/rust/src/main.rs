@@ -1,4 +1,5 @@
 //! Takes a lock, writes a key under its token, and counts a run once although the request is sent twice.
+//! A later release may add fields to a message, so the messages end with `..Default::default()`.
 #[allow(dead_code)]
 mod kahuna {
     tonic::include_proto!("kahuna.v1");
@@ -16,9 +17,9 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let name = String::from("greeter");
     let acquire = AcquireRequest { name: name.clone(), wait_ms: 30_000, ..Default::default() };
     let hold = locks.acquire(acquire).await?.into_inner();
-    let put = PutStep { key: "greeting".into(), value: "hello from Rust".into(), ttl_ms: None };
+    let put = PutStep { key: "greeting".into(), value: "hello from Rust".into(), ..Default::default() };
     let commit = CommitRequest {
-        fences: vec![Fence { lock: name.clone(), token: Some(hold.token) }],
+        fences: vec![Fence { lock: name.clone(), token: Some(hold.token), ..Default::default() }],
         writes: vec![Step { step: Some(step::Step::Put(put)) }],
         ..Default::default()
     };
