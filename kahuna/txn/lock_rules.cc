@@ -51,11 +51,12 @@ LockVerdict write_meets(const LockTerms& write, bool exclusive, const LockTerms&
   }
   const bool can_claim = held.kind == LockKind::kRead && !is_optimistic(held);
   if (has_session || (is_optimistic(write) && (wounds || can_claim))) return kPass;
+  if (write.restarts && write.is_prepare) return kRestart;
   // LR3. An older transaction has lost its claim here, but may still have it in a later partition,
-  // where the younger one waits.
+  // where the younger one waits. So its commit must not wait, and by LR8 only the log may end it.
   const bool may_be_awaited =
       wounds && write.validates && held.kind == LockKind::kClaim && held.depth < kLastClaimDepth;
-  return write.restarts && (write.is_prepare || may_be_awaited) ? kRestart : kWait;
+  return write.restarts && may_be_awaited ? kPass : kWait;
 }
 
 }  // namespace

@@ -13,7 +13,9 @@
 //       readers count as one. Turns that have waited go one by one, unless one
 //       conflict has earned both;
 //   LR7 a reservation and a barrier are granted at once, and delay only writes. A write waits only for
-//       an older reservation, so there is no cycle.
+//       an older reservation, so there is no cycle;
+//   LR8 of all writes only a prepare restarts, since its anchor records the abort. Any other write
+//       may be a retry of one that has been applied, and only the log knows that.
 #pragma once
 
 #include <string>

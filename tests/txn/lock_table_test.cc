@@ -84,7 +84,7 @@ TEST_F(LockTableTest, TheWriteOfASessionWaitsForTheClaimThatTookItsLock) {
   EXPECT_TRUE(may_write(lock_request(30, "b", ""), kShortLock));
 }
 
-TEST_F(LockTableTest, AnOlderCommitRestartsAtAClaimThatHasLaterPartitions) {
+TEST_F(LockTableTest, AnOlderCommitPassesAClaimThatHasLaterPartitions) {
   LockRequest commit = plain_write("a", "");
   commit.terms.restarts = commit.terms.validates = commit.terms.may_wound = true;
   commit.terms.age = Timestamp(5);
@@ -92,11 +92,38 @@ TEST_F(LockTableTest, AnOlderCommitRestartsAtAClaimThatHasLaterPartitions) {
   claim.terms = {
       .kind = LockKind::kClaim, .owner = automatic_owner(Timestamp(10)), .age = Timestamp(10)};
   ASSERT_TRUE(lock(claim));
-  EXPECT_EQ(table_.check(commit, kNow).verdict, LockVerdict::kRestart);
+  EXPECT_EQ(table_.check(commit, kNow).verdict, LockVerdict::kPass);
   claim.ranges[0].from = commit.ranges[0].from = "b";
   claim.terms.depth = kLastClaimDepth;
   ASSERT_TRUE(lock(claim));
   EXPECT_EQ(table_.check(commit, kNow).verdict, LockVerdict::kWait);
+}
+
+// LR8: a client would run a committed transaction again after such a conflict.
+TEST(LockRules, NoLockRestartsAWriteThatIsNoPrepare) {
+  constexpr uint32_t kFlags = 13;
+  for (uint8_t kind = 0; kind <= static_cast<uint8_t>(LockKind::kWrite); ++kind) {
+    for (uint32_t flags = 0; flags < 1U << kFlags; ++flags) {
+      const auto has = [flags](uint32_t bit) { return ((flags >> bit) & 1U) != 0; };
+      const LockTerms write{.kind = LockKind::kWrite,
+                            .age = Timestamp(has(0) ? 5 : 15),
+                            .session = {1, has(1) ? 1U : 0U},
+                            .may_wound = has(2),
+                            .validates = has(3),
+                            .restarts = has(4),
+                            .is_piece = has(5)};
+      const LockTerms held{.kind = LockKind{kind},
+                           .age = Timestamp(10),
+                           .depth = has(6) ? kLastClaimDepth : 0,
+                           .yields = has(7),
+                           .validates = has(8),
+                           .restarts = has(9),
+                           .is_prepare = has(10)};
+      ASSERT_NE(meet_lock(write, has(11), held, has(12)), LockVerdict::kRestart)
+          << "kind " << int{kind} << ", flags " << flags;
+      ASSERT_NE(meet_waiter(write), LockVerdict::kRestart) << "flags " << flags;
+    }
+  }
 }
 
 TEST_F(LockTableTest, OwnLocksDoNotBlockATransaction) {

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "kahuna/node/transactions/write_locks.h"
+#include "runtime/check.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
@@ -60,10 +61,13 @@ void WriteQueue::admit(Write& write, Callback<void(std::optional<Response>)> the
       (!kind.writes_intents && !locks_.table(write.partition)) ||
       (write.ephemeral && locks_.is_locked(write.partition, request)))
     return then(std::nullopt);
-  locks_.acquire(write.partition, std::move(request),
-                 [this, then = std::move(then)](const TxnLocks::Outcome& outcome) mutable {
-                   then(refusal_after(outcome));
-                 });
+  const bool is_prepare = request.terms.is_prepare;
+  locks_.acquire(
+      write.partition, std::move(request),
+      [this, is_prepare, then = std::move(then)](const TxnLocks::Outcome& outcome) mutable {
+        CHECK(is_prepare || outcome.end != TxnLocks::End::kRefused);  // LR8
+        then(refusal_after(outcome));
+      });
 }
 
 std::optional<Response> WriteQueue::refusal_after(const TxnLocks::Outcome& outcome) {
