@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "runtime/check.h"
+#include "runtime/reused_buffer.h"
 
 namespace kahuna {
 
@@ -65,6 +66,7 @@ class TableWriter {
   // Begins a new buffer, and returns the link of its root.
   Link begin() {
     size_ = vtable_at_ = 0;
+    if (is_too_large_to_keep(capacity_)) capacity_ = 0;  // make_room() replaces the buffer
     make_room(4);
     size_ = 4;
     return {0};

@@ -5,6 +5,7 @@
 
 #include "runtime/check.h"
 #include "runtime/probe.h"
+#include "runtime/reused_buffer.h"
 
 namespace kahuna::journal {
 namespace {
@@ -225,7 +226,7 @@ void Core::flush() {
         statistics_.batch_began = host_.clock->now();
         launch(MutableByteView(queue_).first(chunk), queue_end_ - (queue_.size() - chunk));
         if (chunk == queue_.size())
-          queue_.clear();
+          clear_for_reuse(queue_);
         else
           queue_.erase(queue_.begin(), queue_.begin() + static_cast<ptrdiff_t>(chunk));
         return;

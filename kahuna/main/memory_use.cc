@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/main/process_figures.h"
+#include "runtime/reused_buffer.h"
 
 #ifdef KAHUNA_USES_MIMALLOC
 #include <mimalloc.h>
@@ -30,7 +31,9 @@ void keep_free_pages([[maybe_unused]] bool keeps) {
 
 size_t memory_percent(size_t limit) {
   const size_t resident = measure_resident_bytes();
-  keep_free_pages(resident + std::max(kFreePagesBytes, limit / 8) < limit);
+  const bool has_room = resident + std::max(kFreePagesBytes, limit / 8) < limit;
+  keep_free_pages(has_room);
+  frees_large_buffers.store(!has_room, std::memory_order_relaxed);
   return resident * 100 / limit;
 }
 

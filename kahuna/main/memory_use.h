@@ -5,8 +5,8 @@
 
 namespace kahuna {
 
-// The resident memory, in percent of `limit`. Near the limit, it also makes the allocator return
-// free pages to the system at once, which slows large values. Any thread may call it.
+// The resident memory, in percent of `limit`. Near the limit, it also makes the allocator and the
+// reused buffers return their spare memory at once, which slows large values. Any thread may call it.
 size_t memory_percent(size_t limit);
 
 }  // namespace kahuna

@@ -7,6 +7,7 @@
 
 #include "runtime/append.h"
 #include "runtime/check.h"
+#include "runtime/reused_buffer.h"
 #include "runtime/varint.h"
 
 namespace kahuna::node {
@@ -101,7 +102,7 @@ PackedNumbers numbers_of(const raft::Message& m) {
 }
 
 void PackedWriter::clear() {
-  bytes_.clear();
+  clear_for_reuse(bytes_);
   last_ = {};
 }
 

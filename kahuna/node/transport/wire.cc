@@ -236,7 +236,7 @@ ByteView PeerBatchBuilder::finish(NodeId from, NodeId to, HighWaterMarks heard) 
 }
 
 void PeerBatchBuilder::clear() {
-  builder_.Clear();
+  clear_builder(builder_);
   packed_.clear();
   messages_.clear();
   heartbeats_.clear();

@@ -16,6 +16,7 @@
 #include "kahuna/raft/types.h"
 #include "runtime/error.h"
 #include "runtime/host.h"
+#include "runtime/reused_buffer.h"
 #include "schemas/tables.h"
 #include "schemas/wire_generated.h"
 
@@ -56,6 +57,11 @@ struct Hello {
 std::string encode_hello(const Hello& hello);
 Result<Hello> decode_hello(ByteView bytes);
 WallTime decode_wall(uint64_t wall_us);
+
+// As in runtime/reused_buffer.h. A builder does not show its capacity, so its last message counts.
+inline void clear_builder(flatbuffers::FlatBufferBuilder& builder) {
+  is_too_large_to_keep(builder.GetSize()) ? builder.Reset() : builder.Clear();
+}
 
 // Collects one turn's messages to one peer.
 class PeerBatchBuilder {

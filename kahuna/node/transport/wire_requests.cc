@@ -114,7 +114,7 @@ static constexpr uint8_t kHidesVersions = 16;  // of its flags
 
 [[gnu::flatten]] ByteView encode(const Request& request, uint64_t id, Watermark watermark,
                                  flatbuffers::FlatBufferBuilder& b) {
-  b.Clear();
+  clear_builder(b);
   const partition::Command& c = request.command;
   const BytesOffset key = put(b, c.key), value = put(b, c.value),
                     compare =
