@@ -52,6 +52,9 @@ LockVerdict write_meets(const LockTerms& write, bool exclusive, const LockTerms&
   const bool can_claim = held.kind == LockKind::kRead && !is_optimistic(held);
   if (has_session || (is_optimistic(write) && (wounds || can_claim))) return kPass;
   if (write.restarts && write.is_prepare) return kRestart;
+  // LR3. The holder may read a further key, and wait there for an intent of this transaction.
+  if (write.is_prepare && write.validates && held.kind == LockKind::kClaim && is_old)
+    return kRestart;
   // LR3. An older transaction has lost its claim here, but may still have it in a later partition,
   // where the younger one waits. So its commit must not wait, and by LR8 only the log may end it.
   const bool may_be_awaited =

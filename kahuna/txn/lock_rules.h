@@ -6,8 +6,10 @@
 //       younger one's write then waits for it;
 //   LR3 automatic locks form no cycle. Claims go in the order of partitions. A read waits only for a
 //       lock that is at least as deep in its transaction, and a write that waits holds none;
-//   LR4 an automatic lock causes no refusal: only a transaction that restarts by itself ends there;
-//   LR5 an automatic lock waits for an explicit one for kShortLock at most, and then lies beside it;
+//   LR4 an automatic lock refuses only a transaction that restarts by itself. A claim that has
+//       lasted kShortLock also refuses the prepare of a younger one that validates reads;
+//   LR5 an automatic lock waits for an explicit one for kShortLock at most, and then lies beside
+//       it. A write that waits for such an explicit lock does not restart before that lock ends;
 //   LR6 a conditional write passes a turn that may be its client's. So does each such prepare, whose
 //       other intents the turn may wait for. A new turn joins one that its reader holds; all unknown
 //       readers count as one. Turns that have waited go one by one, unless one

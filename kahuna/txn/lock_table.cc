@@ -86,6 +86,7 @@ LockTable::Decision LockTable::check(const LockRequest& request, Time now) const
 LockTable::Decision LockTable::check(const LockRequest& request, Place place, Time now) const {
   Decision decision;
   bool aborts = false;  // a younger transaction with an intent here, which may be waiting for it
+  bool meets_old_lock = false;  // LR5. After a restart the write would only meet it again
   const auto meet = [&](const LockRange& range, const Held& held) {
     if ((!range.exclusive && !held.exclusive) || is_own_lock(request.terms, held.terms)) return;
     const bool is_old = now >= held.since + kShortLock || held.terms.kind == LockKind::kFirm;
@@ -99,7 +100,10 @@ LockTable::Decision LockTable::check(const LockRequest& request, Place place, Ti
       decision.youngest = std::max(decision.youngest, held.terms.age);
     }
     aborts |= held.terms.is_prepare && request.terms.age < held.terms.age;
-    if (verdict <= decision.verdict) return;
+    if (meets_old_lock) return;
+    meets_old_lock = verdict == LockVerdict::kWait && request.terms.kind == LockKind::kWrite &&
+                     is_old && is_explicit(held.terms.kind);
+    if (verdict <= decision.verdict && !meets_old_lock) return;
     decision.verdict = verdict;
     decision.position = range.from;
     decision.holder = held.terms.owner;

@@ -99,6 +99,50 @@ TEST_F(LockTableTest, AnOlderCommitPassesAClaimThatHasLaterPartitions) {
   EXPECT_EQ(table_.check(commit, kNow).verdict, LockVerdict::kWait);
 }
 
+LockRequest claim_of(uint64_t age, std::string position) {
+  return {
+      {.kind = LockKind::kClaim, .owner = automatic_owner(Timestamp(age)), .age = Timestamp(age)},
+      {{std::move(position)}}};
+}
+LockRequest prepare_of(uint64_t age, std::string position, bool restarts) {
+  return {{.kind = LockKind::kWrite,
+           .owner = {.client = age, .session = 2},
+           .age = Timestamp(age),
+           .may_wound = true,
+           .validates = true,
+           .restarts = restarts,
+           .is_prepare = true},
+          {{std::move(position)}}};
+}
+
+// The holder of the claim may be waiting for another intent of that transaction.
+TEST_F(LockTableTest, AnOptimisticPrepareWaitsForAClaimOnlyBriefly) {
+  ASSERT_TRUE(lock(claim_of(10, "a")));
+  LockRequest blind = prepare_of(30, "a", /*restarts=*/false);
+  blind.terms.validates = false;
+  wait(1, prepare_of(20, "a", /*restarts=*/false));
+  wait(2, blind);
+  table_.expire(kNow + kShortLock);
+  const LockTable::Ended ended = table_.resolve(kNow + kShortLock);
+  ASSERT_EQ(ended.size(), 1U);
+  EXPECT_EQ(ended[0].first, 1U);
+  EXPECT_EQ(ended[0].second.verdict, LockVerdict::kRestart);
+}
+
+// Two transactions would otherwise restart each other for as long as the explicit lock lasts.
+TEST_F(LockTableTest, AClaimRestartsNoPrepareThatWaitsForAnOldExplicitLock) {
+  const Time later = kNow + kShortLock;
+  ASSERT_TRUE(lock(lock_request(10, "a", "")));
+  const LockRequest prepare = prepare_of(20, "a", /*restarts=*/true);
+  table_.wait(1, prepare, table_.check(prepare, later), later);
+  ASSERT_TRUE(lock(claim_of(30, "a"), kShortLock));
+  EXPECT_TRUE(table_.resolve(later).empty());
+  table_.release(lock_request(10, "a", "").terms.owner);
+  const LockTable::Ended ended = table_.resolve(later);
+  ASSERT_EQ(ended.size(), 1U);
+  EXPECT_EQ(ended[0].second.verdict, LockVerdict::kRestart);
+}
+
 // LR8: a client would run a committed transaction again after such a conflict.
 TEST(LockRules, NoLockRestartsAWriteThatIsNoPrepare) {
   constexpr uint32_t kFlags = 13;

@@ -307,6 +307,7 @@ Result<Response> AutomaticLocks::acquire(Suspend s, Call& call, Time deadline) {
     const uint32_t depth = wanted.terms.depth;
     wanted.terms = locks_.turn_terms(wanted.ranges.front().from, {age, claims->client()});
     wanted.terms.depth = depth;
+    wanted.terms.has_locks = claims->has_locks();  // LR3
   }
   // An earlier part of a speculative claim must outlast the wait for the later ones.
   if (Duration& lasts = wanted.terms.lasts; !claims->is_last() && lasts < txn::kShortLock)
