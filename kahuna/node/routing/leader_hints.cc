@@ -1,5 +1,7 @@
 #include "kahuna/node/routing/leader_hints.h"
 
+#include <algorithm>
+
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -25,6 +27,15 @@ NodeId LeaderHints::confirmed(PartitionId partition) const {
 void LeaderHints::hit(PartitionId partition, NodeId tried) {
   if (const auto found = hints_.find(partition); found != hints_.end())
     found->second = {.node = tried, .is_confirmed = true};
+}
+
+void LeaderHints::on_overload(PartitionId partition, NodeId tried, Time now) {
+  const auto found = hints_.find(partition);
+  if (found == hints_.end() || found->second.node != tried) return;
+  Hint& hint = found->second;
+  hint.busy_until = std::min(hint.busy_until, now + kBusyMax);
+  const bool is_guess = !hint.is_confirmed && !hint.is_hearsay;
+  if (is_guess || now >= hint.busy_until) miss(partition, tried, {});
 }
 
 void LeaderHints::miss(PartitionId partition, NodeId tried, NodeId named) {

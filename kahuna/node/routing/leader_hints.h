@@ -15,6 +15,7 @@ namespace kahuna::node {
 class LeaderHints {
  public:
   static constexpr size_t kHintsMax = 65'536;  // beyond it all are forgotten
+  static constexpr Duration kBusyMax = Duration::seconds(1);
 
   // Names the connected nodes that may lead the partition; with `widely`, all connected nodes. None: a replica
   // here will learn the leader.
@@ -27,6 +28,9 @@ class LeaderHints {
   // `tried` has served the request, or else has named `named` as the leader, if any.
   void hit(PartitionId partition, NodeId tried);
   void miss(PartitionId partition, NodeId tried, NodeId named);
+  // `tried` has refused the request as overloaded, which a leader does too. So the hint stays, unless
+  // that node has served nothing for kBusyMax: a former leader may stay overloaded.
+  void on_overload(PartitionId partition, NodeId tried, Time now);
   void forget(PartitionId partition) { hints_.erase(partition); }
 
  private:
@@ -34,6 +38,7 @@ class LeaderHints {
     NodeId node;
     bool is_confirmed = false, is_hearsay = false;
     size_t misses = 0;
+    Time busy_until = Time::max();
   };
   const Candidates candidates_;
   std::map<PartitionId, Hint> hints_;

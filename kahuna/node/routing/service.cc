@@ -248,7 +248,10 @@ void Service::note_answer(PartitionId partition, NodeId asked, const Response& r
   // Any node runs a script, and then names the leader.
   if (response.ok() && (!names_one || route->leader == asked)) return hints_.hit(partition, asked);
   if (!response.ok() && may_retry(response.error.code) == Retry::kNever) return;
-  hints_.miss(partition, asked, names_one ? route->leader : NodeId());
+  const NodeId named = names_one ? route->leader : NodeId();
+  if (!response.ok() && response.error.code == ErrorCode::kOverloaded && (!named || named == asked))
+    return hints_.on_overload(partition, asked, host_.clock->now());
+  hints_.miss(partition, asked, named);
 }
 
 // --- time ---
