@@ -5,6 +5,7 @@
 #include <functional>
 #include <thread>
 
+#include "kahuna/node/admission/connections.h"
 #include "kahuna/node/client/router.h"
 #include "kahuna/node/transport/wire_requests.h"
 #include "kahuna/partition/format/map.h"
@@ -232,6 +233,30 @@ TEST_F(ServiceTest, ForwardsNoWriteBelowTheVersionOfItsReplies) {
   set(0, 0);
   EXPECT_EQ(forwarded_.size(), 2u);
   EXPECT_EQ(forwarded_heard_, seen);
+}
+
+// The holder of the lock may be queued for admission, behind the requests that wait for it.
+TEST_F(ServiceTest, WaitsForLocksAtTheLeaderDoNotKeepRequestsInTheWindow) {
+  struct Connection final : Responder {
+    void answer(uint64_t, Response&&) override {}
+    const MemoryAccount* account() const override { return its.get(); }
+    CountedPtr<MemoryAccount> its = make_counted<MemoryAccount>(
+        make_counted<MemoryBudget>(size_t{1} << 30), MemoryAccount::Kind::kSignedIn);
+  };
+  const auto connection = make_counted<Connection>();
+  const auto listed = service_.connections().open(connection->its, "native", {"client", 1}, [] {});
+  leader_ = NodeId(2);
+  for (int i = 0; i < 50; ++i) {
+    service_.ask(request(CommandKind::kSet), connection, 1);
+    turns_.advance(Duration::millis(400));
+    service_.on_response(forwarded_.at(i), Watermark(1000), {.answer = Answer::kDone, .waited = true});
+  }
+  for (int i = 0; i < 5'000; ++i) service_.ask(request(CommandKind::kSet), connection, 1);
+  turns_.settle();
+  const size_t admitted = forwarded_.size();
+  ASSERT_LT(admitted, 5'000u);
+  turns_.advance(Duration::millis(60));
+  EXPECT_GT(forwarded_.size(), admitted);
 }
 
 TEST_F(ServiceTest, OnlyAForwardedReadCarriesTheFollowersTerm) {

@@ -26,6 +26,7 @@ Response any_response() {
              .replayed = any_field() != 0,
              .provisional = any_field() != 0,
              .uncertain = any_field() != 0,
+             .waited = any_field() != 0,
              .age = Timestamp(any_field()),
              .value = any_field_text(),
              .body = any_field_text(),
@@ -45,8 +46,8 @@ Response any_response() {
 
 auto compared_fields(const Response& r) {
   return std::tie(r.error.code, r.error.text, r.answer, r.revision, r.stamp, r.version, r.at,
-                  r.replayed, r.provisional, r.uncertain, r.age, r.value, r.body, r.status,
-                  r.route->partition, r.route->leader, r.route->address, r.page->cursor);
+                  r.replayed, r.provisional, r.uncertain, r.waited, r.age, r.value, r.body,
+                  r.status, r.route->partition, r.route->leader, r.route->address, r.page->cursor);
 }
 
 bool are_equal_items(const partition::ScanItem& a, const partition::ScanItem& b) {

@@ -245,9 +245,10 @@ void Admission::note_wait(Permit permit, Wait wait) {
   if (wait == Wait::kOtherClients) end_work(*entry);
 }
 
-[[gnu::flatten]] void Admission::close(Permit permit, bool is_ok, size_t response_bytes) {
+[[gnu::flatten]] bool Admission::close(Permit permit, bool is_ok, size_t response_bytes) {
   Entry* entry = entries_.find(permit);
-  if (!entry) return;
+  if (!entry) return false;
+  const bool has_waited = entry->state == State::kWaiting;
   Flow& flow = *entry->flow;
   const Time now = host_.clock->now();
   if (entry->state == State::kQueued) {
@@ -272,6 +273,7 @@ void Admission::note_wait(Permit permit, Wait wait) {
   flow.urgent -= entry->is_urgent ? 1 : 0;
   --flow.open;
   entries_.erase(permit);
+  return has_waited;
 }
 
 bool Admission::is_throttled(Permit permit) {

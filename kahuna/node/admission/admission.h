@@ -55,7 +55,8 @@ class Admission {
   void admit_now(Permit permit);
   // Sets the stage for the report of a slow request. Waiting for other clients ends its work.
   void note_wait(Permit permit, Wait wait);
-  void close(Permit permit, bool is_ok, size_t response_bytes);
+  // Returns whether the request has waited for other clients.
+  bool close(Permit permit, bool is_ok, size_t response_bytes);
   // From now on writes take so long each, on average, and greedy connections wait for that. 0: no limit.
   void space_writes(Duration interval);
   // Admits all requests from now on, for a node that stops.

@@ -142,6 +142,7 @@ struct Response {
   bool replayed = false;
   bool provisional = false;  // does not count once the request was sent again
   bool uncertain = false;    // of a read at a time (certain_versions.h)
+  bool waited = false;       // the request has queued for other clients
   txn::Queued queued = txn::Queued::kNo;
   Timestamp age;  // of a transaction that has queued
   std::string value;

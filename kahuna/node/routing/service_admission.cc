@@ -141,7 +141,10 @@ void Service::note_wait(const Origin& origin, Wait wait) {
 }
 
 void Service::answer(const Origin& origin, Response&& response) {
-  if (origin.permit != 0) admission_->close(origin.permit, response.ok(), memory_of(response) / 2);
+  if (origin.permit != 0) {
+    if (response.waited) admission_->note_wait(origin.permit, Wait::kOtherClients);
+    response.waited = admission_->close(origin.permit, response.ok(), memory_of(response) / 2);
+  }
   origin.begun.end(ending_of(response),
                    [&origin] { return Meter::Subject{.account = origin.asker->account()}; });
   origin.asker->answer(origin.id, std::move(response));
