@@ -52,9 +52,7 @@ LockVerdict write_meets(const LockTerms& write, bool exclusive, const LockTerms&
   const bool can_claim = held.kind == LockKind::kRead && !is_optimistic(held);
   if (has_session || (is_optimistic(write) && (wounds || can_claim))) return kPass;
   if (write.restarts && write.is_prepare) return kRestart;
-  // LR3. The holder may read a further key, and wait there for an intent of this transaction.
-  if (write.is_prepare && write.validates && held.kind == LockKind::kClaim && is_old)
-    return kRestart;
+  if (held.kind == LockKind::kClaim && meet_claim(write, is_old) == kRestart) return kRestart;
   // LR3. An older transaction has lost its claim here, but may still have it in a later partition,
   // where the younger one waits. So its commit must not wait, and by LR8 only the log may end it.
   const bool may_be_awaited =
@@ -93,6 +91,11 @@ LockVerdict meet_lock(const LockTerms& request, bool exclusive, const LockTerms&
 bool needs_own_lock(const LockTerms& request, const LockTerms& held) {
   return request.kind == LockKind::kWrite && request.session.session != 0 && !request.is_piece &&
          held.kind == LockKind::kClaim && held.age < request.age;
+}
+
+LockVerdict meet_claim(const LockTerms& write, bool is_old) {
+  // LR3. The holder may read a further key, and wait there for an intent of this transaction.
+  return write.is_prepare && write.validates && is_old ? kRestart : kWait;
 }
 
 bool waits_for_wide_lock(const LockTerms& request, LockKind kind, Timestamp age) {

@@ -75,9 +75,10 @@ struct LockTerms {
   uint32_t depth = 0;      // LR3. Of a read: the locks that its transaction held before
   bool has_locks = false;  // a claim: in earlier partitions
   bool no_wait = false;
-  bool has_waited = false;  // the table sets it
-  bool yields = false;      // an explicit or firm lock that others take
-  uint64_t client = 0;      // that reads under a turn, or sends a write; 0: unknown
+  bool is_speculative = false;  // a claim of a transaction that has not written yet
+  bool has_waited = false;      // the table sets it
+  bool yields = false;          // an explicit or firm lock that others take
+  uint64_t client = 0;          // that reads under a turn, or sends a write; 0: unknown
   // Of a write:
   LockOwner session;       // whose explicit locks it ends
   bool may_wound = false;  // its age is that of a transaction
@@ -108,6 +109,8 @@ bool is_own_lock(const LockTerms& request, const LockTerms& held);
 LockVerdict meet_lock(const LockTerms& request, bool exclusive, const LockTerms& held, bool is_old);
 // LR2. Whether the write of a session passes this lock only while the session has its own there.
 bool needs_own_lock(const LockTerms& request, const LockTerms& held);
+// LR4. For a write that cannot pass a claim.
+LockVerdict meet_claim(const LockTerms& write, bool is_old);
 // Whether a wide lock on its keys delays the request.
 bool waits_for_wide_lock(const LockTerms& request, LockKind kind, Timestamp age);
 // For a free key that an older request waits for, together with another one.

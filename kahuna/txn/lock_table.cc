@@ -92,7 +92,7 @@ LockTable::Decision LockTable::check(const LockRequest& request, Place place, Ti
     const bool is_old = now >= held.since + kShortLock || held.terms.kind == LockKind::kFirm;
     const LockVerdict verdict =
         needs_own_lock(request.terms, held.terms) && !holds(request.terms, range)
-            ? LockVerdict::kWait
+            ? meet_claim(request.terms, is_old)
             : meet_lock(request.terms, range.exclusive, held.terms, is_old);
     if (verdict == LockVerdict::kWait) {
       decision.is_explicit |= is_explicit(held.terms.kind);
@@ -216,8 +216,8 @@ void LockTable::note_hold(const Name& name, const LockOwner& owner, bool is_used
   if (queue == keys_.end()) return;
   for (const Held& held : queue->second.held)
     if (held.terms.owner == owner && is_automatic(held.terms.kind))
-      holds_.push_back(
-          {name.first, held.terms.kind, held.since, is_used, !queue->second.waiting.empty()});
+      holds_.push_back({name.first, held.terms.kind, held.shortened_at.value_or(held.since),
+                        is_used, !queue->second.waiting.empty()});
 }
 
 void LockTable::hold_wide(const LockOwner& owner, WideLock lock) {
@@ -342,6 +342,28 @@ void LockTable::renew(Timestamp age, const LockRange& range, Time now) {
       changed(name);
     }
   }
+}
+
+void LockTable::shorten(const LockRequest& request, Time now) {
+  const Time until = now + request.terms.lasts;
+  const auto names = owned_.find(request.terms.owner);
+  for (const LockRange& range : request.ranges) {
+    const Name name{range.from, range.to};
+    if (names == owned_.end() || !names->second.contains(name)) continue;
+    for (Held& held : queue_at(name).held) {
+      if (held.terms.owner != request.terms.owner || held.terms.client != request.terms.client)
+        continue;
+      held.until = std::min(held.until, until);
+      if (!held.shortened_at) held.shortened_at = now;
+    }
+    expire_at(until);
+  }
+}
+
+void LockTable::shorten_waiters(const std::string& position, Duration lasts) {
+  for (const uint64_t number : waiters_at(position, LockKind::kClaim))
+    if (LockTerms& terms = waiters_.at(number).request.terms; terms.is_speculative)
+      terms.lasts = std::min(terms.lasts, lasts);
 }
 
 void LockTable::expire(Time now) {

@@ -101,6 +101,11 @@ class LockTable {
   // Renews all locks of the transactions of that age that hold a part of the range.
   void renew(Timestamp age, const LockRange& range, Time now);
 
+  // The locks of the request's owner and client in its ranges end after `terms.lasts`, or earlier.
+  void shorten(const LockRequest& request, Time now);
+  // The speculative claims that wait at the key will last that long at most.
+  void shorten_waiters(const std::string& position, Duration lasts);
+
   // Call expire() at that time; max: never.
   Time next_expiry() const { return next_expiry_; }
   void expire(Time now);
@@ -113,7 +118,8 @@ class LockTable {
     bool exclusive = false;
     std::string piece;
     Time since, until;
-    std::optional<Time> renewed_at = {};  // by its client, for a slow body
+    std::optional<Time> renewed_at = {};    // by its client, for a slow body
+    std::optional<Time> shortened_at = {};  // its holder could not use it before
   };
   struct Queue {
     std::vector<Held> held;

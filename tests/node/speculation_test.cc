@@ -29,6 +29,7 @@ TEST(Speculation, ClaimsAreShortWhileUnusedLocksHaveSpentTheCredit) {
   const Time expired = kStart + locks.lasts("k", kStart);
   locks.on_unused("k", kStart, expired, /*delays=*/true);
   EXPECT_EQ(locks.lasts("k", expired), Speculation::kLastsMin);
+  EXPECT_EQ(locks.usual_length("k"), 210_ms);
   EXPECT_EQ(locks.lasts("k", expired + 2_s), 210_ms);
 }
 

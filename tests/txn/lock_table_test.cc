@@ -129,6 +129,28 @@ TEST_F(LockTableTest, AnOptimisticPrepareWaitsForAClaimOnlyBriefly) {
   EXPECT_EQ(ended[0].second.verdict, LockVerdict::kRestart);
 }
 
+TEST_F(LockTableTest, ASessionThatHasLostItsLockWaitsForAClaimOnlyBriefly) {
+  ASSERT_TRUE(lock(claim_of(10, "a")));
+  LockRequest prepare = prepare_of(20, "a", /*restarts=*/false);
+  prepare.terms.session = {.client = 20, .session = 1};
+  EXPECT_EQ(table_.check(prepare, kNow).verdict, LockVerdict::kWait);
+  EXPECT_EQ(table_.check(prepare, kNow + kShortLock).verdict, LockVerdict::kRestart);
+}
+
+TEST_F(LockTableTest, OnlySpeculativeClaimsAreShortenedWhileTheyWait) {
+  ASSERT_TRUE(lock(claim_of(10, "a")));
+  LockRequest reader = claim_of(20, "a");
+  reader.terms.is_speculative = true;
+  wait(1, reader);
+  wait(2, claim_of(30, "a"));
+  wait(3, claim_of(40, "a"));
+  table_.shorten_waiters("a", 10_ms);
+  table_.release(automatic_owner(Timestamp(10)));
+  EXPECT_EQ(resolve(), Numbers{1});
+  EXPECT_EQ(resolve(10_ms), Numbers{2});
+  EXPECT_EQ(resolve(20_ms), Numbers{});
+}
+
 // Two transactions would otherwise restart each other for as long as the explicit lock lasts.
 TEST_F(LockTableTest, AClaimRestartsNoPrepareThatWaitsForAnOldExplicitLock) {
   const Time later = kNow + kShortLock;

@@ -106,6 +106,9 @@ class AutomaticLocks::Claiming {
   // kDone has the newest version of all ranges. After any other response nothing is held.
   Response take(Suspend s) {
     Timer renewal(s.fibers().clock());
+    // A turn's first part lasts kShortLock. Its client needs the rest of that time.
+    constexpr Duration kLaterPartsMax = txn::kShortLock * 3 / 4;
+    Time until = deadline_;
     // Most partitions of a wide transaction are free, and need not be asked one by one.
     constexpr size_t kInTurnMax = 2, kWideRoundsMax = 3;
     for (size_t next = 0, rounds = 0; next < parts_.size(); ++next) {
@@ -115,16 +118,19 @@ class AutomaticLocks::Claiming {
       if (next == parts_.size()) break;
       release_from(next + 1);
       if (next > 0 && may_renew_ && !renewal.is_pending()) keep_held(renewal);
-      Response response = router_.call(s, request(next, How::kWait), deadline_);
+      if (next == 1 && is_turn_) until = std::min(until, router_.now() + kLaterPartsMax);
+      Response response = router_.call(s, request(next, How::kWait), until);
       if (note(next, response)) continue;
       release_from(0);
+      shorten_earlier_parts();
       return response;
     }
+    shorten_earlier_parts();
     return claimed(newest_, met_);
   }
 
  private:
-  enum class How : uint8_t { kWait, kTry, kRenew, kLost, kRelease, kEnd };
+  enum class How : uint8_t { kWait, kTry, kRenew, kLost, kShorten, kRelease, kEnd };
   struct Part {
     PartitionId partition;
     std::vector<txn::LockRange> ranges;
@@ -144,7 +150,7 @@ class AutomaticLocks::Claiming {
               builder, age_.value(), how < How::kRelease ? put_claims(builder, ranges) : 0, false,
               how == How::kEnd, waits && place > 0, waits && place + 1 == parts_.size(),
               how == How::kTry, how == How::kRenew, has_no_writes_, how == How::kLost, is_turn_,
-              client_);
+              client_, how == How::kShorten);
         }));
     its.partition = part.partition;
     its.ephemeral = ephemeral_;
@@ -159,6 +165,11 @@ class AutomaticLocks::Claiming {
         if (parts_[i].is_held) router_.send(request(i, How::kRenew), deadline_, [](Response&&) {});
       keep_held(timer);
     });
+  }
+
+  void shorten_earlier_parts() {
+    for (size_t i = 0; is_turn_ && i + 1 < parts_.size(); ++i)
+      if (parts_[i].is_held) router_.send(request(i, How::kShorten), deadline_, [](Response&&) {});
   }
 
   void notify_all(How how) {
@@ -278,7 +289,8 @@ Result<Response> AutomaticLocks::acquire(Suspend s, Call& call, Time deadline) {
                                     .age = age,
                                     .depth = claims->is_last() ? txn::kLastClaimDepth : 0,
                                     .has_locks = claims->has_locks(),
-                                    .no_wait = claims->no_wait()},
+                                    .no_wait = claims->no_wait(),
+                                    .is_speculative = claims->has_no_writes()},
                           .until = end_of_wait(request, deadline)};
   std::vector<CheckedRead> reads;
   std::vector<txn::LockRange> met;
@@ -309,9 +321,13 @@ Result<Response> AutomaticLocks::acquire(Suspend s, Call& call, Time deadline) {
     wanted.terms.depth = depth;
     wanted.terms.has_locks = claims->has_locks();  // LR3
   }
-  // An earlier part of a speculative claim must outlast the wait for the later ones.
+  if (claims->shortens()) {
+    locks_.shorten(request.partition, wanted);
+    return Response{.answer = Answer::kDone};
+  }
+  // An earlier part of a speculative lock must outlast the wait for the later ones.
   if (Duration& lasts = wanted.terms.lasts; !claims->is_last() && lasts < txn::kShortLock)
-    lasts = std::min(lasts * 2, txn::kShortLock);
+    lasts = claims->is_turn() ? txn::kShortLock : std::min(lasts * 2, txn::kShortLock);
   TxnLocks::Outcome locked = lock(s, request.partition, std::move(wanted));
   if (locked.end == TxnLocks::End::kNotLeader) return fail(locked.error());
   // The further parts of a turn would delay others in vain.

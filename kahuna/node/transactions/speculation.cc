@@ -39,7 +39,12 @@ Duration Speculation::lasts(std::string_view position, Time now) const {
   // SPC2. Writers that wait for an unused lock hold their other locks longer, which would raise
   // `usual` in turn.
   const bool has_credit = found != keys_.end() && found->second.paid_at <= now + kCredit;
-  const Duration usual = has_credit ? found->second.usual : Duration();
+  return has_credit ? usual_length(position) : kLastsMin;
+}
+
+Duration Speculation::usual_length(std::string_view position) const {
+  const auto found = keys_.find(position);
+  const Duration usual = found != keys_.end() ? found->second.usual : Duration();
   return std::min(kLastsMin + usual * 2, txn::kShortLock);  // SPC1
 }
 

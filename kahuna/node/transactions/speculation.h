@@ -30,6 +30,9 @@ class Speculation {
   bool empty(Time now) const { return now >= until_; }
   bool allows(std::string_view position, Time now) const;
   Duration lasts(std::string_view position, Time now) const;
+  // By SPC1 alone. A turn that another key has given needs it: a shorter one would expire unused,
+  // and so keep this key without credit.
+  Duration usual_length(std::string_view position) const;
   // Of a claim, which holds all its keys for the same time.
   Duration lasts(std::span<const txn::LockRange> ranges, Time now) const;
 

@@ -169,6 +169,10 @@ void TxnLocks::renew(PartitionId partition, Timestamp age,
   });
 }
 
+void TxnLocks::shorten(PartitionId partition, const txn::LockRequest& request) {
+  update(partition, [&](txn::LockTable& its) { its.shorten(request, now()); });
+}
+
 void TxnLocks::hold_wide(PartitionId partition, const txn::LockOwner& owner, txn::WideLock lock) {
   txn::LockTable& its = tables_[partition];
   its.hold_wide(owner, std::move(lock));
@@ -268,8 +272,9 @@ void TxnLocks::note_holds(txn::LockTable& table) {
       continue;
     SOMETIMES(automatic_lock_is_unused);
     its.on_unused(hold.position, hold.since, now(), hold.has_waiters);
-    if (!its.allows(hold.position, now()))
-      dismiss(table, hold.position, is_turn ? LockKind::kTurn : LockKind::kRead);
+    if (its.allows(hold.position, now())) continue;
+    dismiss(table, hold.position, is_turn ? LockKind::kTurn : LockKind::kRead);
+    if (!is_turn) table.shorten_waiters(hold.position, its.lasts(hold.position, now()));  // SPC2
   }
 }
 
@@ -287,7 +292,7 @@ txn::LockTerms TxnLocks::turn_terms(std::string_view position, const Turn& turn)
   return {.kind = LockKind::kTurn,
           .owner = txn::kTurnOwner,
           .age = turn.age,
-          .lasts = turns_.lasts(position, now()),
+          .lasts = turns_.usual_length(position),
           .depth = txn::kLastClaimDepth,
           .client = turn.client};
 }

@@ -70,6 +70,8 @@ class TxnLocks {
   void release(PartitionId partition, const txn::LockOwner& owner, const txn::LockRange& range);
   // The client of a slow transaction lives. Reads that wait for its keys go on without a lock.
   void renew(PartitionId partition, Timestamp age, const std::vector<txn::LockRange>& ranges);
+  // The locks of the request end after `terms.lasts` at the latest.
+  void shorten(PartitionId partition, const txn::LockRequest& request);
   void hold_wide(PartitionId partition, const txn::LockOwner& owner, txn::WideLock lock);
   // The owner's wide lock lasts that much longer at most.
   void end_wide(PartitionId partition, const txn::LockOwner& owner, Duration after = {});
