@@ -182,6 +182,7 @@ export interface Response {
   age: bigint;
   queued: number;
   reason: number;
+  waited: boolean;
 }
 export const Response = new Table<Response>([
   ['id', 0, 'Q', 0n],
@@ -205,6 +206,7 @@ export const Response = new Table<Response>([
   ['age', 18, 'Q', 0n],
   ['queued', 19, 'B', 0],
   ['reason', 20, 'B', 0],
+  ['waited', 21, '?', false],
 ]);
 
 export interface Put {
@@ -798,6 +800,7 @@ export interface Claims {
   hasLost: boolean;
   isTurn: boolean;
   client: bigint;
+  shortens: boolean;
 }
 export const Claims = new Table<Claims>([
   ['age', 0, 'Q', 0n],
@@ -812,6 +815,7 @@ export const Claims = new Table<Claims>([
   ['hasLost', 9, '?', false],
   ['isTurn', 10, '?', false],
   ['client', 11, 'Q', 0n],
+  ['shortens', 12, '?', false],
 ]);
 
 export interface TxnLock {

@@ -218,6 +218,7 @@ class Response(Table):
     age: int = 0
     queued: int = 0
     reason: int = 0
+    waited: bool = False
     LAYOUT = (
         ("id", 0, "Q"),
         ("error", 1, "B"),
@@ -240,6 +241,7 @@ class Response(Table):
         ("age", 18, "Q"),
         ("queued", 19, "B"),
         ("reason", 20, "B"),
+        ("waited", 21, "?"),
     )
 
 
@@ -877,6 +879,7 @@ class Claims(Table):
     has_lost: bool = False
     is_turn: bool = False
     client: int = 0
+    shortens: bool = False
     LAYOUT = (
         ("age", 0, "Q"),
         ("claims", 1, [Claim]),
@@ -890,6 +893,7 @@ class Claims(Table):
         ("has_lost", 9, "?"),
         ("is_turn", 10, "?"),
         ("client", 11, "Q"),
+        ("shortens", 12, "?"),
     )
 
 
