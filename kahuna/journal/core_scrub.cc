@@ -30,6 +30,7 @@ namespace {
 constexpr size_t kReadBytes = size_t{128} << 10;
 // Appended again at a time, so that what others append waits for no more.
 constexpr size_t kCopyBytes = size_t{256} << 10;
+constexpr Duration kSparePoll = Duration::millis(10);
 
 bool holds(const std::deque<SegmentPtr>& list, const SegmentPtr& segment) {
   return std::find(list.begin(), list.end(), segment) != list.end();
@@ -184,6 +185,11 @@ void Core::drop_damaged_spares() {
 void Core::leave_damaged(Suspend suspend, Pace& pace) {
   while (!closed_ && !fatal_ && !statistics_.no_space) {
     if (std::none_of(used_.begin(), used_.end(), [](const auto& s) { return s->damaged; })) return;
+    // Batches go on into a damaged last segment until a spare is ready.
+    if (used_.back()->damaged && spares_.empty()) {
+      suspend.sleep_until(host_.clock->now() + kSparePoll);
+      continue;
+    }
     if (!leave_front(suspend, pace)) return;
   }
 }

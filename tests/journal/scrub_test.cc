@@ -172,6 +172,18 @@ TEST(JournalScrub, BothCopiesOfABatchAreLostAndNothingIs) {
   }
 }
 
+TEST(JournalScrub, WaitsForASpareToLeaveTheLastSegment) {
+  for (uint64_t seed = 1; seed <= 10; ++seed) {
+    Harness h(seed);
+    build(h, seed, 20);
+    for (const std::string& name : h.disk.names())
+      if (h.disk.bytes(name)->size() > kBodyZone) h.disk.rot(name, 100, std::byte{4});
+    const ScrubReport report = scrub(h);
+    EXPECT_GT(report.damaged.size(), 1u) << seed;
+    EXPECT_EQ(report.repaired, report.damaged.size()) << seed;
+  }
+}
+
 // What memory does not have now keeps the segment, and is said to be there still.
 TEST(JournalScrub, WhatMemoryLacksIsNotFreed) {
   Harness h(3);
