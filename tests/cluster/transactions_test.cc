@@ -21,8 +21,10 @@ using Keys = std::vector<std::string>;
 
 class SharedTransactions : public SharedCluster {
  protected:
+  // A new cluster gathers its leaders in its first seconds, which would end the locks of a test.
   explicit SharedTransactions(bool ephemeral = false)
-      : loop_(*net::Loop::create({.io = net::IoBackend::kEpoll})),
+      : SharedCluster(3, {"--balance", "off"}),
+        loop_(*net::Loop::create({.io = net::IoBackend::kEpoll})),
         client_(client::Client::create(
             loop_->host(), {.endpoints = cluster_->addresses(), .ephemeral = ephemeral})),
         fibers_(*loop_->host().clock, *loop_->host().scheduler) {}
