@@ -60,13 +60,18 @@ void EpollPoller::add(PollTarget& target, uint32_t events) {
   CHECK_EQ(epoll_ctl(epoll_, EPOLL_CTL_ADD, target.fd, &event), 0);
 }
 
+// A close alone keeps the events coming while a child process has a copy of the socket.
+void EpollPoller::close_socket(PollTarget& target) {
+  (void)epoll_ctl(epoll_, EPOLL_CTL_DEL, target.fd, nullptr);  // it may not be watched yet
+  ::close(std::exchange(target.fd, -1));
+}
+
 void EpollPoller::watch(Acceptor& acceptor) {
   add(acceptor, EPOLLIN);
 }
 
 void EpollPoller::unwatch(Acceptor& acceptor) {
-  ::close(acceptor.fd);
-  acceptor.fd = -1;
+  close_socket(acceptor);
   acceptor.on_accept.reset();
 }
 
@@ -96,8 +101,7 @@ void EpollPoller::close(Connection& connection) {
   }
   connection.state = Connection::State::kClosed;
   std::string().swap(connection.out);
-  ::close(connection.fd);
-  connection.fd = -1;
+  close_socket(connection);
 }
 
 void EpollPoller::forget(Connection& connection) {

@@ -54,6 +54,7 @@ class EpollPoller final : public Poller {
   EpollPoller(int epoll, int spare)
       : epoll_(epoll), spare_(spare), buffer_(new std::byte[kBufferBytes]) {}
   void add(PollTarget& target, uint32_t events);
+  void close_socket(PollTarget& target);
   void wait(Duration duration);
   void note(Connection& connection, uint32_t events);
   void accept_all(Acceptor& acceptor);

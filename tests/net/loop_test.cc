@@ -7,10 +7,12 @@
 #include <signal.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <atomic>
 #include <filesystem>
+#include <fstream>
 #include <thread>
 
 #include "net/connection.h"
@@ -228,6 +230,38 @@ TEST_P(LoopTest, IsDestroyedAfterTheThreadThatRanItEnded) {
   file.reset();
   listener->reset();
   loop.reset();
+}
+
+// The descriptors that all epoll instances of this process watch.
+size_t watched_descriptors() {
+  size_t count = 0;
+  for (const auto& each : std::filesystem::directory_iterator("/proc/self/fdinfo")) {
+    std::ifstream info(each.path());
+    for (std::string line; std::getline(info, line);) count += line.starts_with("tfd:");
+  }
+  return count;
+}
+
+// A child has copies of all sockets until its exec. Their events would name freed objects.
+TEST_P(LoopTest, GetsNoEventOfAClosedSocketThatAChildProcessStillHas) {
+  auto loop = make();
+  const size_t before = watched_descriptors();
+  std::vector<std::unique_ptr<Stream>> streams;
+  auto listener = loop->host().network->listen(
+      {"127.0.0.1", 0}, [&](std::unique_ptr<Stream> s) { streams.push_back(std::move(s)); });
+  ASSERT_TRUE(listener);
+  loop->host().network->connect((*listener)->address(), Duration::seconds(10),
+                                [&](auto stream) { streams.push_back(std::move(*stream)); });
+  while (streams.size() < 2) loop->turn(Duration::millis(10));
+  const pid_t child = ::fork();
+  ASSERT_GE(child, 0);
+  while (child == 0) ::pause();
+  streams.clear();
+  listener->reset();
+  loop->turn(Duration());
+  EXPECT_EQ(watched_descriptors(), before);
+  ::kill(child, SIGKILL);
+  ::waitpid(child, nullptr, 0);
 }
 
 // Writes as much as there is room for.
