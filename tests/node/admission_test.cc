@@ -150,6 +150,34 @@ TEST_F(AdmissionOfPools, AConnectionThatPausesPassesItsOwnPool) {
   }
 }
 
+TEST_F(AdmissionOfPools, ABusyConnectionStaysModestBesideThePipelinesOfItsHost) {
+  constexpr Demand kWrite{.type = Type::kWrite, .work_us = 10};
+  std::vector<Flow*> pipelines(20);
+  for (Flow*& each : pipelines) each = &connect();
+  Flow& busy = connect();
+  for (int ms = 0; ms < 3'000; ++ms) {
+    for (int depth = 0; depth < 5; ++depth)
+      for (Flow* each : pipelines) send(*each, kWrite);
+    if (ms >= 1'000) {
+      ASSERT_TRUE(send(busy, kWrite)) << ms;
+    }
+    host_.advance(Duration::millis(1));
+    while (!running_.empty()) end_first();
+  }
+}
+
+TEST_F(AdmissionOfPools, ABusyConnectionIsModestAgainSoonAfterOneLargeRequest) {
+  Flow& busy = connect();
+  send(busy, kLargeWrite);
+  end_first();
+  send(busy, kSmallWrite);
+  send_many(connect("", "bulk"), kSmallWrite, 200);
+  run_for(Duration::millis(900));
+  EXPECT_FALSE(has_modest_client());
+  run_for(Duration::seconds(2));
+  EXPECT_TRUE(has_modest_client());
+}
+
 TEST_F(AdmissionOfPools, ASmallPoolStaysModest) {
   start_pool(5, "pool");
   run_for(Duration::seconds(3));

@@ -120,9 +120,14 @@ Admission::Permit Admission::open(const ClientTag& client, Demand demand) {
     return true;
   }
   if (flow.is_scheduled ||
-      flow.in_flight.at(period_) + entry.work_us > micros(options_.allowance) ||
-      (flow.rested_at > now + kBusyLead && is_in_greedy_pool(entry, now)))
+      flow.in_flight.at(period_) + entry.work_us > micros(options_.allowance)) {
+    flow.is_greedy_alone = true;
     flow.greedy_until = now + kGreedyTime;
+  } else {
+    flow.is_greedy_alone &= !entry.is_modest;
+    if (!flow.is_greedy_alone && flow.rested_at > now + kBusyLead && is_in_greedy_pool(entry, now))
+      flow.greedy_until = now + kGreedyTime;
+  }
   entry.is_modest = now >= flow.greedy_until;
   if (flow.is_scheduled || !try_pay(entry, now)) return false;
   if (FAULT_POINT(request_finds_no_room_in_admission)) return false;
@@ -223,8 +228,9 @@ void Admission::leave_queue(Entry& entry, Time now) {
   figures_.wait_nanos += static_cast<uint64_t>((now - entry.began).nanos());
   Flow& flow = *entry.flow;
   if (entry.type == Demand::Type::kAcquire) --flow.acquires;
-  // Its next request follows this one, however long this one has waited.
-  if (!entry.is_modest) flow.greedy_until = now + kGreedyTime;
+  // The time in the queue does not count as a time within the allowance.
+  if (!entry.is_modest)
+    flow.greedy_until = std::min(flow.greedy_until + (now - entry.began), now + kGreedyTime);
   if (entry.is_throttled) entry.limited_user->count_throttled();
 }
 
