@@ -68,9 +68,10 @@ struct Flow final : ClientConnection {
   uint32_t acquires = 0;  // queued requests for locks, which a release must not overtake
   // The newest write that has queued. A write with a lower number is a retry, which has waited before.
   uint64_t writer = 0, sequence = 0;
-  Time greedy_until;             // it or its pool has exceeded the allowance lately
-  bool is_greedy_alone = false;  // it has itself, so its work does not count for its pool
-  CountedPtr<Pool> pool;         // null: the connection is at another node or loop
+  Time greedy_until;  // the connection or its pool has exceeded the allowance lately
+  // The connection itself has exceeded the allowance, so its work does not count for its pool.
+  bool is_greedy_alone = false;
+  CountedPtr<Pool> pool;  // null: the connection is at another node or loop
   // Each request adds a multiple of its latency. So it runs ahead unless the client pauses.
   Time rested_at;
   // The work of the next response, from the sizes of the last ones.
