@@ -97,9 +97,10 @@ Result<std::unique_ptr<Loop>> Loop::create(LoopOptions options) {
   if (!state->poller) {
     ASSIGN_OR_RETURN(state->poller, EpollPoller::create(state->mailbox->wake_fd()));
   }
-  state->offload =
-      std::make_unique<Workers>(*state->mailbox, options.offload_threads, "kahuna-offload");
-  state->readers = std::make_unique<Workers>(*state->mailbox, kReaderThreads, "kahuna-read");
+  state->offload = std::make_unique<Workers>(*state->mailbox, options.offload_threads,
+                                             "kahuna-offload", options.trim_heap);
+  state->readers =
+      std::make_unique<Workers>(*state->mailbox, kReaderThreads, "kahuna-read", options.trim_heap);
   state->names = std::make_unique<Workers>(*state->mailbox, kNameThreads, "kahuna-names");
   state->sockets = std::make_unique<Sockets>(*state->poller, state->turn, *state->names,
                                              std::move(options.resolve));

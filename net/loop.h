@@ -38,6 +38,8 @@ struct LoopOptions {
   // Threads for Offload. Disk operations and name resolution have their own.
   // The engine writes, flushes, and is searched for damage at the same time.
   unsigned offload_threads = 3;
+  // Returns the free memory in the heap of the calling thread. Workers call it while memory is tight.
+  void (*trim_heap)() = nullptr;
   // Tasks from other loops that wait; post_remote() refuses more.
   size_t remote_tasks_max = 64 * 1024;
   // In place of the system's resolver; may block.

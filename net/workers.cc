@@ -4,13 +4,20 @@
 #include <signal.h>
 
 #include <algorithm>
+#include <chrono>
 
 #include "runtime/check.h"
+#include "runtime/reused_buffer.h"
 
 namespace kahuna::net {
 
-Workers::Workers(Mailbox& mailbox, unsigned threads, std::string name)
-    : mailbox_(mailbox), thread_count_(std::max(1u, threads)), name_(std::move(name)) {
+constexpr std::chrono::milliseconds kTrimInterval(250);
+
+Workers::Workers(Mailbox& mailbox, unsigned threads, std::string name, void (*trim_heap)())
+    : mailbox_(mailbox),
+      thread_count_(std::max(1u, threads)),
+      name_(std::move(name)),
+      trim_heap_(trim_heap) {
   CHECK_LE(name_.size(), 15u);
 }
 
@@ -45,9 +52,20 @@ void Workers::start() {
 }
 
 void Workers::serve() {
+  const auto may_proceed = [this] { return stopping_ || !jobs_.empty(); };
+  std::chrono::steady_clock::time_point next_trim;
   std::unique_lock lock(mutex_);
   for (;;) {
-    ready_.wait(lock, [this] { return stopping_ || !jobs_.empty(); });
+    if (trim_heap_ && frees_large_buffers.load(std::memory_order_relaxed)) {
+      if (const auto now = std::chrono::steady_clock::now(); now >= next_trim) {
+        next_trim = now + kTrimInterval;
+        lock.unlock();
+        trim_heap_();
+        lock.lock();
+      }
+      if (!ready_.wait_until(lock, next_trim, may_proceed)) continue;
+    }
+    ready_.wait(lock, may_proceed);
     if (stopping_) return;
     Job job = std::move(jobs_.front());
     jobs_.pop_front();

@@ -5,6 +5,7 @@
 // 1. With one thread, jobs run one after the other, in order.
 // 2. Threads start with the first job, so that an unused pool costs nothing.
 // 3. Destruction waits for the jobs that run and drops those that have not begun.
+// 4. While memory is tight (runtime/reused_buffer.h), each thread calls `trim_heap` regularly.
 #pragma once
 
 #include <condition_variable>
@@ -22,7 +23,7 @@ namespace kahuna::net {
 class Workers final : public Offload {
  public:
   // `name` shows in ps and gdb; at most 15 characters.
-  Workers(Mailbox& mailbox, unsigned threads, std::string name);
+  Workers(Mailbox& mailbox, unsigned threads, std::string name, void (*trim_heap)() = nullptr);
   ~Workers() override;
 
   void run(Callback<void()> work, Callback<void()> done) override;
@@ -34,6 +35,7 @@ class Workers final : public Offload {
   Mailbox& mailbox_;
   const unsigned thread_count_;
   const std::string name_;
+  void (*const trim_heap_)();
   std::mutex mutex_;
   std::condition_variable ready_;
   std::deque<Job> jobs_;   // guarded by mutex_

@@ -9,7 +9,7 @@ namespace kahuna {
 
 inline constexpr size_t kReusedBufferBytesMax = size_t{512} << 10U;
 
-// A hint for all threads of the process. It changes no result.
+// A hint for all threads of the process. It changes no result. Workers also trim their heaps then.
 inline std::atomic<bool> frees_large_buffers{false};
 
 inline bool is_too_large_to_keep(size_t bytes) {

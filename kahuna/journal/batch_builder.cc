@@ -5,6 +5,7 @@
 
 #include "runtime/check.h"
 #include "runtime/hash.h"
+#include "runtime/reused_buffer.h"
 
 namespace kahuna::journal {
 namespace {
@@ -152,6 +153,10 @@ void BatchBuilder::encode(MutableByteView records, Segment& segment, uint64_t nu
   segment.header_low -= header_bytes_;
   if (segment.first_batch == 0) segment.first_batch = number;
   if (segment.header.defers_headers()) note_as_previous(id, number, is_packed);
+}
+
+void BatchBuilder::release_body() {
+  if (is_too_large_to_keep(body_->capacity())) body_ = std::make_shared<PageBuffer>();
 }
 
 }  // namespace kahuna::journal

@@ -36,6 +36,8 @@ class BatchBuilder {
   // Hold the buffers while they are being written.
   const std::shared_ptr<PageBuffer>& body() const { return body_; }
   const std::shared_ptr<PageBuffer>& header() const { return header_; }
+  // The body is written. See runtime/reused_buffer.h.
+  void release_body();
 
  private:
   void add(const Record& record);

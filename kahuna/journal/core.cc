@@ -405,6 +405,7 @@ void Core::written(bool body, uint32_t unit, Result<size_t> result) {
 
 void Core::synced() {
   flight_.active = false;
+  builder_.release_body();
   while (!votes_.empty() && votes_.front() <= synced_end_) votes_.pop_front();
   synced_end_ = flight_.end;
   ++statistics_.batches;

@@ -37,4 +37,10 @@ size_t memory_percent(size_t limit) {
   return resident * 100 / limit;
 }
 
+void trim_thread_heap() {
+#ifdef KAHUNA_USES_MIMALLOC
+  mi_collect(false);
+#endif
+}
+
 }  // namespace kahuna

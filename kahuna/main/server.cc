@@ -560,6 +560,7 @@ int run_server(const cli::ServerOptions& given) {
   net::LoopOptions loop_options;
   loop_options.io = options.io == "uring" ? net::IoBackend::kUring : net::IoBackend::kEpoll;
   loop_options.data_dir = options.data;
+  loop_options.trim_heap = trim_thread_heap;
   ++loop_options.offload_threads;  // the engine keeps one while it reclaims room
   if (!options.backup_dir.empty()) ++loop_options.offload_threads;  // a restore keeps one for long
   std::vector<std::unique_ptr<net::Loop>> loops;

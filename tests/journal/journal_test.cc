@@ -5,7 +5,9 @@
 
 #include <algorithm>
 
+#include "kahuna/journal/batch_builder.h"
 #include "kahuna/journal/format.h"
+#include "runtime/reused_buffer.h"
 #include "steps.h"
 
 namespace kahuna::journal_test {
@@ -290,6 +292,26 @@ TEST(Journal, SplitsALargeAppendOverBatchesAndSegments) {
   h.crash();
   EXPECT_EQ(h.open(), "");
   EXPECT_EQ(h.live[1].log.size(), 120u);
+}
+
+TEST(Journal, FreesTheBufferOfALargeBatchOnlyWhileMemoryIsTight) {
+  journal::BatchBuilder builder;
+  builder.body()->ensure(2 * kReusedBufferBytesMax);
+  builder.release_body();
+  EXPECT_GT(builder.body()->capacity(), kReusedBufferBytesMax);
+  frees_large_buffers = true;
+  builder.release_body();
+  EXPECT_EQ(builder.body()->capacity(), 0u);
+
+  Harness h(8);
+  h.options.batch_bytes_max = 2 * kReusedBufferBytesMax;
+  h.options.segment_bytes = h.options.pending_bytes_max = 8 * kReusedBufferBytesMax;
+  open_ready(h);
+  for (int batch = 0; batch < 3; ++batch) add_and_settle(h, 1, 200, 3000);
+  frees_large_buffers = false;
+  h.crash();
+  EXPECT_EQ(h.open(), "");
+  EXPECT_EQ(h.live[1].log.size(), 600u);
 }
 
 TEST(Journal, FailedSyncIsFinal) {
