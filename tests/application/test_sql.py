@@ -152,6 +152,11 @@ def use_everything(sql, cursor):
         seen.append(caught.type.__name__)
     sql.rollback()
     seen.append(len(list(sql.iterdump())))
+    closed = sql.execute("SELECT 1")
+    closed.close()
+    for _ in range(2):
+        with pytest.raises(sqlite3.ProgrammingError, match="closed cursor"):
+            closed.execute("SELECT 1")
     sql.close()
     with pytest.raises(sqlite3.ProgrammingError, match="closed"):
         cursor.execute("SELECT 1")

@@ -32,7 +32,13 @@ class Handle(native.Connection):
     def __init__(self, machine: Machine, shared: "Shared") -> None:
         self._machine = machine
         path = shared.target.database.path
-        super().__init__(path, 0, shared.detect_types, None, check_same_thread=False)
+        super().__init__(
+            path,
+            timeout=0,
+            detect_types=shared.detect_types,
+            isolation_level=None,
+            check_same_thread=False,
+        )
         self.timeout = shared.timeout
         self.cursors: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
         self.is_closed = False

@@ -24,7 +24,7 @@ else:
 
 
 def connect(name: str = ":memory:") -> sqlite3.Connection:
-    return Connection(name, 0, isolation_level=None, check_same_thread=False, uri=True)
+    return Connection(name, timeout=0, isolation_level=None, check_same_thread=False, uri=True)
 
 
 def query(connection: sqlite3.Connection, sql: str, parameters: Any = ()) -> list[Any]:

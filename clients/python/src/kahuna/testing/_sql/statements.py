@@ -36,6 +36,7 @@ _LOCKS_AT_ONCE = re.compile(r"(?i)\b(IMMEDIATE|EXCLUSIVE)\b")
 class Result:
     cursor: sqlite3.Cursor
     rows: deque[Any] = field(default_factory=deque)
+    is_closed: bool = False
 
 
 @contextmanager

@@ -189,7 +189,10 @@ def _execute(thread: Thread, original: Any, self: Any, sql: str, parameters: Any
     state = _state_of(self)
     shared = shared_of(state.connection)
     shared.handle(thread.machine).text_factory = state.connection.text_factory
-    state.result(thread).cursor.execute("")  # it ends the last statement, and fails if it is closed
+    last = state.result(thread)
+    if last.is_closed:
+        last.cursor.fetchone()  # it raises the usual error
+    last.cursor.close()  # it ends the last statement, and fails if the connection is closed
     del state.results[thread.machine]
     if original.__name__ == "executescript":
         result = statements.execute_script(thread, shared, sql)
@@ -233,6 +236,7 @@ def _close_cursor(thread: Thread, _: Any, self: Any) -> None:
     result = _state_of(self).result(thread)
     result.rows.clear()
     result.cursor.close()
+    result.is_closed = True
 
 
 def _get_of_cursor(name: str, thread: Thread, cursor: Any) -> Any:
