@@ -111,8 +111,10 @@ void test_both_stores(ModelTest& test) {
   if (test.limits().evicts_ephemeral_keys || test.state().workload.may_lack(kUniqueVersionsLevel))
     return;
   BothStores model(test);
-  for (int round = 0; round < 4 && test.going(); ++round)
-    model.run_round(test.random().between(1, 3), test.random().below(2));
+  for (int round = 0; round < 4 && test.going(); ++round) {
+    const uint64_t readers = test.random().below(2);
+    model.run_round(test.random().between(1, 3), readers);
+  }
   if (test.going()) model.run_round(0, 1);
 }
 
