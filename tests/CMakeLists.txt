@@ -50,6 +50,7 @@ kahuna_command_test(runner COMMAND runner/runner_test.py LABELS runner COVERS cm
 kahuna_command_test(words COMMAND lint/words.py LABELS lint release-only COVERS .)
 kahuna_command_test(mutant_patches COMMAND mutants/patches_test.py LABELS lint release-only COVERS .)
 kahuna_command_test(error_texts COMMAND lint/error_texts.py LABELS lint release-only COVERS .)
+kahuna_command_test(draw_order COMMAND lint/draw_order.py LABELS lint release-only COVERS .)
 kahuna_command_test(lint_tools COMMAND lint/lint_test.py LABELS lint release-only COVERS .clang-tidy .clang-format ruff.toml
                     PACKAGES clang-format-22 clang-tidy-22 shellcheck python3-pip npm SECONDS 20)
 kahuna_script_test(harness harness/harness_test.py ${server})
