@@ -9,7 +9,7 @@ namespace kahuna {
 
 // Every member of any cluster knows it. Commands carry a log time; those of level 1 do not.
 inline constexpr SemanticLevel kFirstSemanticLevel{2};
-inline constexpr SemanticLevel kCurrentSemanticLevel{12};  // the highest that this program knows
+inline constexpr SemanticLevel kCurrentSemanticLevel{13};  // the highest that this program knows
 
 // Commands and replies have bodies, versions are timestamps, and records have further fields.
 inline constexpr SemanticLevel kBodiesLevel{3};
@@ -62,5 +62,14 @@ inline constexpr SemanticLevel kFieldExpiryLevel{12};     // single fields of a 
 inline constexpr SemanticLevel kHeldKeysLevel{12};        // an import follows a Redis
 inline constexpr SemanticLevel kJoinedStringsLevel{12};   // strings below 1 MiB lie in pages
 inline constexpr SemanticLevel kLockPlacesLevel{12};  // a lock's queue passes to the next leader
+
+inline constexpr SemanticLevel kExpiryMarkLevel{13};     // the tombstone of an expiry is marked
+inline constexpr SemanticLevel kKeptLeaseLevel{13};      // keeping the time keeps the lease
+inline constexpr SemanticLevel kWriteBarrierLevel{13};   // backups and holds pause the writers
+inline constexpr SemanticLevel kDowntimeLevel{13};       // deadlines count the downtime
+inline constexpr SemanticLevel kCreatorMarkLevel{13};    // a key's creator sets the mark of Redis
+inline constexpr SemanticLevel kListingReadsLevel{13};   // a commit validates Redis' listings
+inline constexpr SemanticLevel kMemberNumbersLevel{13};  // each member has a number of its own
+inline constexpr SemanticLevel kHandOverUnitsLevel{13};  // ephemeral locks travel before the keys
 
 }  // namespace kahuna
