@@ -9,6 +9,7 @@
 #include "net/epoll_poller.h"
 #include "net/errors.h"
 #include "net/files.h"
+#include "net/fork_guard.h"
 #include "net/mailbox.h"
 #include "net/sockets.h"
 #include "net/turn.h"
@@ -59,6 +60,7 @@ struct Loop::State {
   IoBackend backend = IoBackend::kEpoll;
   std::string fallback_reason;
   std::atomic<bool> stop{false};
+  std::unique_ptr<ForkGuard> fork_guard;
   std::unique_ptr<Mailbox> mailbox;
   std::unique_ptr<Poller> poller;
   Turn turn;
@@ -83,6 +85,7 @@ bool Loop::Siblings::post(size_t loop, Callback<void()>&& task) {
 
 Result<std::unique_ptr<Loop>> Loop::create(LoopOptions options) {
   auto state = std::make_unique<State>();
+  ASSIGN_OR_RETURN(state->fork_guard, ForkGuard::create());
   ASSIGN_OR_RETURN(state->mailbox, Mailbox::create(options.remote_tasks_max));
   if (options.io == IoBackend::kUring) {
     Result<std::unique_ptr<UringPoller>> uring = UringPoller::create(state->mailbox->wake_fd());
@@ -176,6 +179,7 @@ Duration Loop::State::wait_time(Duration wait_max) const {
 }
 
 void Loop::State::run_turn(Duration wait_max) {
+  fork_guard->begin_turn();
   poller->flush();  // what the turn before wrote
   Duration wait = wait_time(wait_max);
   if (wait > Duration() && !mailbox->prepare_to_sleep()) wait = Duration();

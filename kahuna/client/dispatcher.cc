@@ -40,6 +40,17 @@ void empty(std::string& text) {
   }
 }
 
+// No two clients share a stream. A host never repeats a timer's id, whatever copy of it a client
+// has, and the instant separates the clients of a host that has restarted with the same seed.
+RandomStream stream_of_new_client(const Host& host, uint64_t entity) {
+  const Time now = host.clock->now();
+  const TimerId serial = host.clock->call_at(now, [] {});
+  host.clock->cancel(serial);
+  return host.random("client", entity)
+      .split("serial", serial)
+      .split("instant", static_cast<uint64_t>(now.nanos()));
+}
+
 }  // namespace
 
 Error value_too_large() {
@@ -54,12 +65,10 @@ std::unique_ptr<Client> Client::create(Host& host, Options options) {
 Dispatcher::Dispatcher(const Host& host, Options options)
     : host_(host),
       options_(std::move(options)),
-      random_(host.random("client", options_.entity)),
+      random_(stream_of_new_client(host, options_.entity)),
       alive_(std::make_shared<bool>(true)) {
   CHECK_LE(options_.in_flight_max, kSlotsMax);
-  // The instant keeps a client that is created later on a restarted host apart from the earlier
-  // one.
-  client_id_ = random_.split("id", static_cast<uint64_t>(host_.clock->now().nanos())).next();
+  client_id_ = random_.next();
   for (const Address& endpoint : options_.endpoints) find_or_add_node(endpoint);
   if (!sessions_.empty()) home_ = random_.below(sessions_.size());
 }

@@ -97,7 +97,6 @@ class ContentionGenerator final : public Generator {
   void spawn(const RequestKind& kind, uint64_t arrival, RandomStream random) {
     client::Options options = issuer_.client_options();
     options.endpoints = issuer_.client().known_nodes();
-    options.entity = issuer_.state().clients++;
     options.ephemeral = round_->is_ephemeral;
     client::Client& native =
         *clients_.emplace_back(client::Client::create(issuer_.host(), options));

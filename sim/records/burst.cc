@@ -65,7 +65,6 @@ void Burst::start_calls(Transcript& transcript) {
   if (!issuer_.state().workload.limits.refuses_sessions) {
     client::Options options = issuer_.client_options();
     options.endpoints = issuer_.client().known_nodes();
-    options.entity = issuer_.state().clients++;
     other_client_ = client::Client::create(issuer_.host(), std::move(options));
     if (random_.chance(1, 5)) watch(round);
   }

@@ -28,7 +28,6 @@ class GreedyGenerator final : public Generator {
     if (!client_ && !issuer_.state().workload.limits.refuses_sessions) {
       client::Options options = issuer_.client_options();
       options.endpoints = issuer_.client().known_nodes();
-      options.entity = issuer_.state().clients++;
       client_ = client::Client::create(issuer_.host(), options);
     }
     // Faults may have failed all bursts.

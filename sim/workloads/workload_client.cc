@@ -15,7 +15,6 @@ namespace kahuna::sim {
 
 namespace {
 constexpr uint64_t kValuesPerHost = 100'000'000;
-constexpr uint64_t kEphemeralEntities = uint64_t{1} << 32;  // apart from those of other clients
 
 using OperationDone = Callback<void(const Operation&)>;
 
@@ -223,7 +222,6 @@ class ClientDriver::Impl final : public Issuer {
     if (!ephemeral_client_) {
       client::Options options = options_;
       options.endpoints = client_->known_nodes();
-      options.entity = kEphemeralEntities + client_number_;
       options.ephemeral = true;
       ephemeral_client_ = client::Client::create(host_, std::move(options));
     }

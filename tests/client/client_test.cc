@@ -773,17 +773,24 @@ TEST_F(ClientTest, ARelayedStatusCountsOnlyIfItNamesItsNode) {
   }
 }
 
-TEST_F(ClientTest, TwoClientsOfOneHostHaveTheirOwnIds) {
-  Options options;
-  start({at(1)}, options);
-  set("a");
-  options.endpoints = {at(1)};
-  options.entity = 1;
-  auto other = Client::create(world_.host(), options);
-  other->set("b", "v", {}, [](Result<WriteReply>) {});
+// The clock stands still, and all clients have the same options.
+TEST_F(ClientTest, ClientsOfOneHostHaveTheirOwnIdsAndDraws) {
+  start({at(1)});
+  Host copy = world_.host();
+  std::set<uint64_t> draws, ids;
+  std::vector<std::unique_ptr<Client>> clients;
+  for (Host* host : {&world_.host(), &world_.host(), &copy, &copy}) {
+    draws.insert(Client::create(*host, {.endpoints = {at(1)}})->draw());  // it ends at once
+    clients.push_back(Client::create(*host, {.endpoints = {at(1)}}));
+  }
+  for (const auto& client : clients) {
+    draws.insert(client->draw());
+    client->set("a", "v", {}, [](Result<WriteReply>) {});
+  }
   world_.settle();
-  ASSERT_EQ(node(1).asked.size(), 2u);
-  EXPECT_NE(node(1).asked[0].operation.client, node(1).asked[1].operation.client);
+  for (const auto& asked : node(1).asked) ids.insert(asked.operation.client);
+  EXPECT_EQ(ids.size(), 4U);
+  EXPECT_EQ(draws.size(), 8U);
 }
 
 // Nodes that answer, refuse, hang, and cut at random: every operation ends exactly once, a write

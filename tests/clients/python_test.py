@@ -772,6 +772,24 @@ class ClientTest(unittest.TestCase):
         os.waitpid(child, 0)
         self.assertEqual(db.add("forked"), 3)
 
+    def test_forked_child_has_its_own_lease(self):
+        lease = db.lease(ttl=60)
+        granted, grant = os.pipe()
+        if not (child := os.fork()):
+            try:
+                os.read(granted, 1)
+                with lease:
+                    pass
+            finally:
+                os._exit(0)
+        with lease:
+            db.put("forked-lease", "v", lease=lease)
+            os.write(grant, b"x")
+            os.waitpid(child, 0)
+            self.assertEqual(db.lease_info(lease).keys, ("forked-lease",))
+        os.close(granted)
+        os.close(grant)
+
     def test_forked_child_leaves_the_lock_of_its_parent(self):
         with db.lock("forks", ttl=60) as lock:
             if not (child := os.fork()):

@@ -264,6 +264,16 @@ TEST_P(LoopTest, GetsNoEventOfAClosedSocketThatAChildProcessStillHas) {
   ::waitpid(child, nullptr, 0);
 }
 
+TEST_P(LoopTest, RunsInOnlyOneProcessAfterAFork) {
+  auto loop = make();
+  const auto turn_and_exit = [&] {
+    loop->turn(Duration());
+    ::_exit(0);
+  };
+  EXPECT_EXIT(turn_and_exit(), testing::ExitedWithCode(0), "");  // as a daemon does
+  EXPECT_DEATH(turn_and_exit(), "create a loop and its clients after fork");
+}
+
 // Writes as much as there is room for.
 struct Filler final : Ignore {
   void on_writable() override {

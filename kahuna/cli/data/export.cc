@@ -59,7 +59,6 @@ class Export final : public Verb {
     catch_up(world);
     client::Options options = client_options(connect);
     options.inspects = true;
-    options.entity = world.host().random("export").next();  // a shell has a client already
     const Result<> done = print_all(world, *client::Client::create(world.host(), options));
     if (!done) return failed(incomplete(done.error()), connect);
     if (prefix_.empty()) {

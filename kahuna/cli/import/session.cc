@@ -10,7 +10,7 @@ namespace {
 
 std::shared_ptr<client::Client> client_of_session(World& world, const ConnectOptions& connect) {
   catch_up(world);
-  client::Options options = client_options(connect, world.host().random("import").next());
+  client::Options options = client_options(connect);
   options.inspects = true;
   // The writes of a snapshot must outlast an election, since their failure needs a new snapshot.
   options.timeout = std::max(options.timeout, Duration::seconds(30));

@@ -1,5 +1,6 @@
 """Leases: keys that are deleted together when their holder stops renewing."""
 
+import os
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, replace
@@ -31,10 +32,16 @@ class Lease(Hold[LeaseLost]):
     def __init__(
         self, dispatcher: Dispatcher, ttl: float, on_lost: Callable[[LeaseLost], object] | None
     ) -> None:
-        self.id = f"{dispatcher.runtime.random.randrange(1, 2**64):016x}"
-        super().__init__(dispatcher, f"the lease {self.id}", seconds("ttl", ttl, least=1), on_lost)
+        super().__init__(dispatcher, "the lease", seconds("ttl", ttl, least=1), on_lost)
+        self._draw_id()
+
+    def _draw_id(self) -> None:
+        self.id, self._id_pid = f"{self._runtime.random.randrange(1, 2**64):016x}", os.getpid()
+        self._title = f"the lease {self.id}"
 
     async def _begin(self) -> None:
+        if self._id_pid != os.getpid():  # the release of one forked child would end all its copies
+            self._draw_id()
         sent = self._runtime.now()
         await self._call(Kind.LEASE_GRANT, ttl_ms(self._ttl), self._dispatcher.timeout)
         while self._runtime.now() - sent > self._ttl / 2:  # too little of it is certain
