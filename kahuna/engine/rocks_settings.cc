@@ -154,7 +154,10 @@ rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
   compact_name_tombstones(o, needed, options.garbage_bytes_min / 8);
   o.compaction_filter_factory = std::make_shared<SupersededFilterFactory>(std::move(needed));
   o.table_properties_collector_factories.push_back(std::make_shared<RemovalSpotterFactory>());
-  o.max_background_jobs = options.jobs;
+  // One flush at a time: RocksDB does not learn of a full disk (rocks_database.cc), so it would not
+  // take back the later flushes of one that has failed.
+  o.max_background_flushes = 1;
+  o.max_background_compactions = options.jobs - 1;
   // They split the one compaction of level 0. They start their own threads, which a simulation cannot have.
   o.max_subcompactions = env ? 1 : static_cast<uint32_t>(std::clamp(options.jobs / 2, 1, 4));
   o.level0_file_num_compaction_trigger = options.level0_tables;

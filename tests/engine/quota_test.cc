@@ -93,5 +93,38 @@ TEST(RocksReal, GoesOnWhenALimitOnFilesIsRaised) {
   EXPECT_TRUE(*machine.engine().get(later, got));
 }
 
+// The jobs of a node with 2, 16 and 64 cores.
+class RocksJobs : public testing::TestWithParam<int> {};
+INSTANTIATE_TEST_SUITE_P(OfCores, RocksJobs, testing::Values(2, 8, 16));
+
+// The table of the first memtable exceeds the limit near its end. That of the second one would fit.
+TEST_P(RocksJobs, SaveEverythingAfterAFailedFlushThatAnotherHasFollowed) {
+  Machine machine(Kind::kRocksReal);
+  machine.options().jobs = GetParam();
+  machine.open();
+  const std::string value(100'000, 'v'), first = "\x20row/0";
+  WriteBatch large, small;
+  for (int i = 0; i < 40; ++i) large.put("\x20row/" + std::to_string(i), value);
+  small.put(first, "later");
+  {
+    const SizeLimit limit(3'900'000);
+    ASSERT_TRUE(machine.engine().write(large));
+    ASSERT_TRUE(machine.engine().write(small));
+    const Result<> flushed = machine.flush();
+    ASSERT_FALSE(flushed);
+    EXPECT_EQ(flushed.error().code, ErrorCode::kNoSpace) << flushed.error().text;
+  }
+  // Both flushes that began under the limit may still be failing.
+  Result<> flushed = machine.flush();
+  for (int more = 0; !flushed && more < 3; ++more) flushed = machine.flush();
+  ASSERT_TRUE(flushed) << flushed.error().text;
+  machine.close();
+  machine.open();
+  std::string got;
+  EXPECT_TRUE(*machine.engine().get(first, got));
+  EXPECT_EQ(got.substr(0, 10), "later");
+  EXPECT_TRUE(*machine.engine().get("\x20row/39", got));
+}
+
 }  // namespace
 }  // namespace kahuna::engine

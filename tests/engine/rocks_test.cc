@@ -186,8 +186,13 @@ class SmallDisk {
   bool mounted_;
 };
 
-TEST(RocksReal, GoesOnWhenAFullDiskHasRoomAgain) {
+// The jobs of a node with 2 and 64 cores.
+class RocksFullDisk : public testing::TestWithParam<int> {};
+INSTANTIATE_TEST_SUITE_P(OfCores, RocksFullDisk, testing::Values(2, 16));
+
+TEST_P(RocksFullDisk, GoesOnWhenItHasRoomAgain) {
   Machine machine(Kind::kRocksReal);
+  machine.options().jobs = GetParam();
   SmallDisk disk(machine.options().dir);
   if (!disk.mounted()) GTEST_SKIP() << "cannot mount a small file system here; run as root";
   machine.open();

@@ -22,6 +22,15 @@ TEST(RocksSettings, OnlyALargeNodeHasReadaheadBuffersForACompaction) {
   EXPECT_EQ(readahead_of_level0(32 * kSettingsMebibyte), 64 * kSettingsMebibyte);
 }
 
+TEST(RocksSettings, AllJobsButOneCompact) {
+  for (const int jobs : {2, 8, 16}) {
+    const rocksdb::Options settings =
+        rocks_settings({.jobs = jobs}, nullptr, std::make_shared<RowsNeeded>(), nullptr);
+    EXPECT_EQ(settings.max_background_flushes, 1);
+    EXPECT_EQ(settings.max_background_compactions, jobs - 1);
+  }
+}
+
 int level0_limit(size_t block_cache_mib) {
   RocksOptions options;
   options.block_cache_bytes = block_cache_mib * kSettingsMebibyte;
