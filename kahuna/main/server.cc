@@ -225,8 +225,9 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   result.retention = options.retention;
   result.limits.revisions = options.revisions;
   if (options.engine == "rocks") {
-    result.open_engine = [files = descriptors.engine_files, memory, &log,
-                          jobs = cli::engine_jobs(cli::machine_cores(), options.loops)](
+    const int jobs =
+        cli::engine_jobs(cli::node_limits(options.data, options.memory_bytes >> 20), options.loops);
+    result.open_engine = [files = descriptors.engine_files, memory, &log, jobs](
                              Suspend suspend, Host& host, Fibers& fibers, const std::string& dir) {
       engine::RocksOptions rocks;
       rocks.open_files_max = files;
@@ -519,15 +520,11 @@ class Server {
 };
 
 // Decides the memory and the loops, unless they were given.
-cli::ServerOptions fitted_to_machine(cli::ServerOptions options, uint64_t files_max) {
+cli::ServerOptions fitted_to_machine(cli::ServerOptions options) {
   if (options.memory_bytes == 0)
     options.memory_bytes = cli::default_memory_mib(cli::machine_memory_bytes()) << 20;
   if (options.loops > 0) return options;
-  // Each loop takes some descriptors, and most are for clients and the store.
-  constexpr uint64_t kFilesPerLoop = 256;
-  options.loops = cli::default_loops(
-      std::min<uint64_t>(cli::machine_cores(), 2 * (files_max / kFilesPerLoop)),
-      options.memory_bytes >> 20);
+  options.loops = cli::default_loops(cli::node_limits(options.data, options.memory_bytes >> 20));
   std::error_code error;  // of a new directory, which has no journals
   const uint64_t free_bytes = std::filesystem::space(options.data, error).available;
   options.loops = cli::journals_without_room(options.data, free_bytes).value_or(options.loops);
@@ -545,7 +542,7 @@ int run_server(const cli::ServerOptions& given) {
   net::reset_signals_for_daemon();
   const uint64_t files_max = net::raise_descriptor_limit();
   const size_t peers = given.joins ? std::max<size_t>(given.join.size(), 2) : given.founders.size() - 1;
-  const cli::ServerOptions options = fitted_to_machine(given, files_max);
+  const cli::ServerOptions options = fitted_to_machine(given);
   const Result<Descriptors> descriptors = share_descriptors(files_max, options.loops, peers);
   const Result<cli::Advertised> advertised = cli::choose_address(options, this_machine());
   if (!descriptors || !advertised) {

@@ -66,13 +66,28 @@ TEST_F(MachineCores, FollowAContainersQuotaInVersionOne) {
   EXPECT_EQ(machine_cores(root_), 1U);
 }
 
-TEST(DefaultLoops, TakeHalfOfTheCoresAndAGibibyteEach) {
-  EXPECT_EQ(default_loops(8, 16 << 10), 4U);
-  EXPECT_EQ(default_loops(3, 16 << 10), 1U);
-  EXPECT_EQ(default_loops(1, 16 << 10), 1U);
-  EXPECT_EQ(default_loops(8, 3 << 10), 3U);
-  EXPECT_EQ(default_loops(8, 256), 1U);
-  EXPECT_EQ(default_loops(256, 1 << 20), 64U);
+TEST_F(MachineCores, ComeWithTheLimitOfThreadsAndTheVolumeOfANewDirectory) {
+  write("/proc/self/cgroup", "0::/pods/one");
+  write("/sys/fs/cgroup/pods/one/pids.max", "max");
+  write("/sys/fs/cgroup/pods/pids.max", "300");
+  const NodeLimits limits = node_limits(root_ + "/new/data", 512, 3, root_);
+  EXPECT_EQ(limits.threads, 100U);
+  EXPECT_EQ(limits.volume_mib, std::filesystem::space(root_).capacity / 3 >> 20);
+}
+
+TEST(DefaultLoops, TakeHalfOfTheCores) {
+  EXPECT_EQ(default_loops({.cores = 1}), 1U);
+  EXPECT_EQ(default_loops({.cores = 3}), 1U);
+  EXPECT_EQ(default_loops({.cores = 16}), 8U);
+  EXPECT_EQ(default_loops({.cores = 256}), 64U);
+}
+
+TEST(DefaultLoops, FitTheOtherLimitsOfAMachineWithManyCores) {
+  EXPECT_EQ(default_loops({.cores = 256, .memory_mib = 256}), 1U);
+  EXPECT_EQ(default_loops({.cores = 256, .memory_mib = 3 << 10}), 3U);
+  EXPECT_EQ(default_loops({.cores = 256, .volume_mib = 8 << 10}), 8U);
+  EXPECT_EQ(default_loops({.cores = 256, .files = 1024}), 4U);
+  EXPECT_EQ(default_loops({.cores = 256, .threads = 1024}), 16U);
 }
 
 using FormerJournals = MachineMemory;
@@ -90,10 +105,17 @@ TEST_F(FormerJournals, DecideTheLoopsOnlyIfTheirCopyMayNotFit) {
 }
 
 TEST(EngineJobs, TakeTheCoresThatTheLoopsLeave) {
-  EXPECT_EQ(engine_jobs(16, 8), 8);
-  EXPECT_EQ(engine_jobs(2, 1), 2);
-  EXPECT_EQ(engine_jobs(2, 16), 2);
-  EXPECT_EQ(engine_jobs(128, 64), 16);
+  EXPECT_EQ(engine_jobs({.cores = 16}, 8), 8);
+  EXPECT_EQ(engine_jobs({.cores = 2}, 1), 2);
+  EXPECT_EQ(engine_jobs({.cores = 2}, 16), 2);
+  EXPECT_EQ(engine_jobs({.cores = 128}, 64), 16);
+}
+
+TEST(EngineJobs, FitTheOtherLimitsOfAMachineWithManyCores) {
+  EXPECT_EQ(engine_jobs({.cores = 64, .memory_mib = kMemoryMibMin}, 1), 2);
+  EXPECT_EQ(engine_jobs({.cores = 64, .memory_mib = 2 << 10}, 2), 4);
+  EXPECT_EQ(engine_jobs({.cores = 64, .files = 256}, 1), 4);
+  EXPECT_EQ(engine_jobs({.cores = 64, .threads = 64}, 1), 4);
 }
 
 TEST(MemoryShares, LeaveEachLoopRoomForTheEventsOfTheLargestWrite) {

@@ -192,7 +192,7 @@ class LocalCluster {
   }
   size_t loops_of_a_node() const {
     if (options_.loops > 0) return options_.loops;
-    return default_loops(machine_cores() / children_.size(), memory_mib_of_a_node());
+    return default_loops(node_limits(options_.data, memory_mib_of_a_node(), children_.size()));
   }
 
   Result<> spawn(Child& child) {

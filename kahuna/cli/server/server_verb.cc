@@ -50,7 +50,7 @@ void ServerVerb::declare(Syntax& syntax) {
          "--memory-mib");
   number(syntax, "--loops", options_.loops, {1, kLoopsMax, "one for every two cores"},
          "event loops, 1..64; 0: one for every two cores, and at most one for each GiB of "
-         "--memory-mib; may change at a restart");
+         "--memory-mib and of the volume; may change at a restart");
   syntax.choice("--io", options_.io, {"uring", "epoll"}, "the I/O backend");
   syntax.choice("--log-level", options_.log_level, {"error", "warn", "info"},
                 "for the log on stderr");
