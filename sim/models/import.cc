@@ -122,7 +122,7 @@ class ImportModel final : importer::Scratch, collections::Storage {
     const std::optional<client::Found> found = get(name);
     const std::string dump =
         found ? rdb::dump_of(*this, name, found->value.value).value_or("damaged") : "";
-    if (test_.state().flush_has_begun && !follows_the_flush_) return;
+    if (test_.has_met_the_flush()) return;
     const bool arrives = !key.dump.empty() && (!if_absent_ || key.before.empty());
     const bool has_arrived = arrives && dump == key.dump;
     test_.expect(has_arrived || dump == key.before, "an imported key is whole or unchanged", name);
@@ -172,7 +172,6 @@ class ImportModel final : importer::Scratch, collections::Storage {
 
   ModelTest& test_;
   RandomStream& random_ = test_.random();
-  const bool follows_the_flush_ = test_.state().flush_has_ended;
   const bool if_absent_ = random_.chance(1, 3);
   const Trouble trouble_{static_cast<uint8_t>(random_.below(3))};
   std::string file_ = "REDIS0012", first_page_, page_;
@@ -185,6 +184,7 @@ class ImportModel final : importer::Scratch, collections::Storage {
 }  // namespace
 
 void test_import(ModelTest& test) {
+  test.use_collections();
   if (!test.state().workload.may_lack(kLargeValuesLevel)) ImportModel(test).run();
 }
 

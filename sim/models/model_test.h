@@ -69,6 +69,10 @@ class ModelTest {
 
   // Must precede the first call. `is_lost` runs at a mismatch; true abandons the test instead.
   void use_ephemeral_store(std::function<bool()> is_lost);
+  // Must precede the first call. The test then reads the stored forms of Redis' collections.
+  void use_collections() { setup_.options.inspects = true; }
+  // Whether the run's FLUSHDB of database 0 may have deleted collections of this test.
+  bool has_met_the_flush() const { return state().flush_has_begun && !follows_the_flush_; }
   bool is_ephemeral() const { return setup_.options.ephemeral; }
   client::Client& client();
   // A client with connections of its own, which has seen no timestamp.
@@ -158,6 +162,7 @@ class ModelTest {
   Setup setup_;
   const std::string name_;
   const Duration began_;  // by fastest_clock()
+  const bool follows_the_flush_ = state().flush_has_ended;
   std::unique_ptr<client::Client> client_;
   uint64_t clients_ = 0, matches_ = 0;
   std::function<bool()> is_lost_;

@@ -60,7 +60,9 @@ class UndoModel {
     expected[contested] = keys_[contested];
     for (uint64_t i = 0; i < kKeys; ++i) {
       if (expected[i].value.empty() && !deletes_added_) expected[i] = keys_[i];
-      test_.expect_equal(read(i).text(), expected[i].text(), "a key after an undo");
+      const UndoneKey found = read(i);
+      abandon_after_the_flush();
+      test_.expect_equal(found.text(), expected[i].text(), "a key after an undo");
     }
     // A slow write moves a deadline, which the second undo then corrects.
     const auto expiring = std::ranges::count(expected, true, &UndoneKey::expires);
@@ -86,10 +88,18 @@ class UndoModel {
     undo::Job job{test_.client(), past, present, test_.name() + "/", deletes_added_};
     const Suspend s = test_.suspend();
     test_.call<void>(fmt::format("undo deletes_added={}", deletes_added_), [&](auto done) {
-      done(is_keyspace_ ? undo::undo_keyspace(s, job, test_.name(), 0) : undo::undo_keys(s, job));
+      Result<> undone =
+          is_keyspace_ ? undo::undo_keyspace(s, job, test_.name(), 0) : undo::undo_keys(s, job);
+      abandon_after_the_flush();
+      done(std::move(undone));
     });
     present.release(s);
     return job.counts;
+  }
+
+  // The flush deletes every collection, also before the moment to which the undo returns.
+  void abandon_after_the_flush() {
+    if (has_written_a_tree_ && test_.has_met_the_flush()) test_.abandon();
   }
 
   void change(uint64_t number) {
@@ -108,6 +118,7 @@ class UndoModel {
       test_.call<client::WriteReply>(
           "delete", [&](auto done) { test_.client().remove(name, {}, std::move(done)); });
     } else if (to.is_tree) {
+      has_written_a_tree_ = true;
       put(partition::page_key(name, writes_, 1), to.value, false);
       put(name, std::string(partition::kTreeBegin).append(keyspace::stored_bytes(writes_)),
           to.expires);
@@ -155,11 +166,13 @@ class UndoModel {
   const bool is_keyspace_ = random_.chance(1, 3), deletes_added_ = random_.chance(1, 2);
   Keys keys_;
   uint64_t writes_ = 0;
+  bool has_written_a_tree_ = false;
 };
 
 }  // namespace
 
 void test_undo(ModelTest& test) {
+  test.use_collections();
   UndoModel(test).run();
 }
 
