@@ -64,6 +64,7 @@ inline constexpr SemanticLevel kJoinedStringsLevel{12};   // strings below 1 MiB
 inline constexpr SemanticLevel kLockPlacesLevel{12};  // a lock's queue passes to the next leader
 
 inline constexpr SemanticLevel kExpiryMarkLevel{13};     // the tombstone of an expiry is marked
+inline constexpr SemanticLevel kWrongTypeLevel{13};      // a plan gets no collection of Redis
 inline constexpr SemanticLevel kKeptLeaseLevel{13};      // keeping the time keeps the lease
 inline constexpr SemanticLevel kWriteBarrierLevel{13};   // backups and holds pause the writers
 inline constexpr SemanticLevel kDowntimeLevel{13};       // deadlines count the downtime

@@ -28,6 +28,7 @@ std::string_view name_of(Reason reason) {
     case Reason::kScriptFailed: return "script-failed";
     case Reason::kUnknownField: return "unknown-field";
     case Reason::kLocked: return "locked";
+    case Reason::kWrongType: return "wrong-type";
   }
   return {};
 }

@@ -1,5 +1,6 @@
 #include "runtime/reason_texts.h"
 
+#include <algorithm>
 #include <array>
 
 namespace kahuna {
@@ -15,6 +16,7 @@ struct ReleasedText {
 constexpr std::array kReleasedTexts = std::to_array<ReleasedText>({
     {Reason::kLeaseEnded, kLeaseEndedText},
     {Reason::kSequenceExhausted, kSequenceExhaustedText},
+    {Reason::kWrongType, "the key ", kWrongTypeText},
     {Reason::kVersionsNotKept, "versions of that time are not kept any more"},
     {Reason::kNoMemory, "this node has no memory for "},
     {Reason::kNeverFits, "the request needs more than ", "--request-memory-mib"},
@@ -32,6 +34,14 @@ constexpr std::array kReleasedTexts = std::to_array<ReleasedText>({
 });
 
 }  // namespace
+
+Error wrong_type_error(std::string_view key) {
+  constexpr size_t kShownBytesMax = 80;
+  std::string shown(key.substr(0, kShownBytesMax));
+  std::ranges::replace_if(shown, [](char each) { return each < ' ' || each > '~'; }, '?');
+  if (!key.empty()) shown = "'" + shown + (key.size() > kShownBytesMax ? "...' " : "' ");
+  return {ErrorCode::kInvalid, Reason::kWrongType, "the key " + shown.append(kWrongTypeText)};
+}
 
 Reason reason_or_of_text(Reason sent, std::string_view text) {
   if (sent != Reason::kNone || text.empty()) return sent;

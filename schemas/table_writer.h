@@ -43,7 +43,7 @@ class TableWriter {
 
    private:
     friend class TableWriter;
-    using Vtable = std::array<uint16_t, 24>;  // its size, the table's size, and 22 fields
+    using Vtable = std::array<uint16_t, 28>;  // its size, the table's size, and 26 fields
     Table(TableWriter& writer, size_t start)
         : writer_(writer), base_(writer.buffer_.get()), start_(start), at_(start + 4) {}
     [[gnu::always_inline]] char* place(uint16_t field, size_t bytes) {

@@ -69,7 +69,7 @@ func WithTTL(ttl time.Duration) WriteOption {
 	}
 }
 
-// KeepTTL keeps a key's present expiry.
+// KeepTTL keeps a key's time to live and its lease.
 func KeepTTL() WriteOption { return func(r *pb.PutRequest) { r.KeepTtl = true } }
 
 // WithLease deletes a key when the lease ends. ErrNotFound: it has ended.

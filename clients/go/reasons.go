@@ -27,6 +27,7 @@ const (
 	ReasonQuota             Reason = "quota"
 	ReasonSyntax            Reason = "syntax"
 	ReasonScriptFailed      Reason = "script-failed"
+	ReasonWrongType         Reason = "wrong-type"
 	ReasonReadOnly          Reason = "read-only"
 	ReasonOtherCluster      Reason = "other-cluster"
 	ReasonUnknownField      Reason = "unknown-field"

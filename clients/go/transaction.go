@@ -275,7 +275,7 @@ func seen(stored *pb.Entry, step *Step) *Entry {
 	}
 	entry := &pb.Entry{Key: put.Key, Value: bytes.Clone(put.Value), Revision: -1, TtlMs: put.TtlMs, Lease: put.Lease}
 	if put.KeepTtl && stored != nil {
-		entry.TtlMs = stored.TtlMs
+		entry.TtlMs, entry.Lease = stored.TtlMs, stored.Lease
 	}
 	return entryOf(entry)
 }
@@ -394,8 +394,8 @@ func (t *Transaction) PutWith(key string, value []byte, options ...WriteOption) 
 	put := &pb.PutStep{Key: key, Value: bytes.Clone(value), TtlMs: given.TtlMs, KeepTtl: given.KeepTtl, Lease: given.Lease}
 	if earlier := t.writes[key]; put.KeepTtl && earlier != nil && !keepsTTL(earlier) {
 		put.KeepTtl = false // the expiry to keep is that of its own write
-		if put.TtlMs == nil && earlier.GetPut() != nil {
-			put.TtlMs = earlier.GetPut().TtlMs
+		if own := earlier.GetPut(); put.TtlMs == nil && put.Lease == nil && own != nil {
+			put.TtlMs, put.Lease = own.TtlMs, own.Lease
 		}
 	}
 	t.writes[key] = &Step{Step: &pb.Step_Put{Put: put}}

@@ -155,6 +155,7 @@ func TestTransactionsWriteLeasesAndKeepTimesToLive(t *testing.T) {
 	write := func(txn *kahuna.Transaction) error {
 		txn.PutWith("kept/hour", []byte("new"), kahuna.KeepTTL())
 		txn.PutWith("kept/leased", nil, kahuna.WithLease(lease.ID))
+		txn.PutWith("kept/leased", nil, kahuna.KeepTTL())
 		return nil
 	}
 	expect(t, db.Transact(ctx, write), nil)

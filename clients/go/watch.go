@@ -22,11 +22,13 @@ const (
 type Event struct {
 	Type pb.Event_Type
 	Entry
+	// ValueOmitted marks the put of a collection or a large string of Redis. Its Value is empty.
+	ValueOmitted bool
 }
 
 func eventsOf(events []*pb.Event) (all []Event) {
 	for _, each := range events {
-		all = append(all, Event{each.Type, *entryOf(each.Entry)})
+		all = append(all, Event{each.Type, *entryOf(each.Entry), each.ValueOmitted})
 	}
 	return all
 }

@@ -55,7 +55,8 @@ struct Options {
   // The cluster of C8, for clients of one thread that must agree on it. The first handshake sets a
   // value of 0. Null: this client decides alone.
   std::shared_ptr<ClusterId> cluster = nullptr;
-  // Its reads do not count as uses of a cache's keys, so they leave the order of eviction alone.
+  // For export and import. Its reads leave the order of a cache's eviction alone. They get a collection
+  // or a large string of Redis in its stored form, where other reads fail with Reason::kWrongType.
   bool inspects = false;
 };
 

@@ -146,7 +146,8 @@ void history(Client& client, std::string_view key, std::optional<Revision> from,
         versions.push_back({.alive = version->alive(),
                             .value = {.value = text_of(version->value()),
                                       .revision = Revision(version->revision()),
-                                      .version = Timestamp(version->version())}});
+                                      .version = Timestamp(version->version())},
+                            .is_value_omitted = version->value_omitted()});
     done(std::move(versions));
   });
 }

@@ -24,7 +24,7 @@ constexpr Timestamp timestamp_of(uint64_t millis) {
 struct PutOptions {
   SetOptions conditions;
   std::optional<Duration> ttl;  // the key expires so long after it is written; none: never
-  bool keep_ttl = false;        // or it keeps its present expiry
+  bool keep_ttl = false;        // or it keeps its time to live and its lease
 };
 void put(Client& client, std::string_view key, std::string_view value, PutOptions options,
          Callback<void(Result<WriteReply>)> done);
@@ -57,6 +57,7 @@ void read(Client& client, std::string_view key, ReadOptions options,
 struct Version {
   bool alive = false;  // false: deleted, or expired
   Value value;
+  bool is_value_omitted = false;  // the key was a collection or a paged string of Redis
 };
 // Versions of a key that are still kept, the newest first, from `from` down.
 void history(Client& client, std::string_view key, std::optional<Revision> from, uint32_t limit,

@@ -71,7 +71,8 @@ Reply reply(const wire::Response& response) {
                .at = Timestamp(response.at()),
                .uncertain = response.uncertain(),
                .queued = txn::Queued{response.queued()},
-               .age = Timestamp(response.age())};
+               .age = Timestamp(response.age()),
+               .is_expired = response.expired()};
 }
 
 }  // namespace

@@ -160,7 +160,8 @@ struct Watch::State : std::enable_shared_from_this<State> {
                         .value = text_of(each.value()),
                         .revision = Revision(each.revision()),
                         .version = Timestamp(each.version()),
-                        .token = options.tokens ? token_of(from, positions) : std::string()});
+                        .token = options.tokens ? token_of(from, positions) : std::string(),
+                        .is_value_omitted = each.value_omitted()});
     }
   }
 };

@@ -22,6 +22,7 @@ struct Event {
   Revision revision;
   Timestamp version;
   std::string token;  // resumes after this event, or repeats it if it is one of several at once
+  bool is_value_omitted = false;  // the put wrote a collection or a large string of Redis
 };
 
 struct WatchOptions {

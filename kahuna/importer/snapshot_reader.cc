@@ -68,7 +68,7 @@ Result<std::vector<std::optional<SnapshotKey>>> SnapshotReader::read(
     const bool is_of_redis = each->type == partition::kFlushableType ||
                              value.starts_with(partition::kCollectionBegin) ||
                              name.starts_with(partition::kDatabasePrefix);
-    key = SnapshotKey{std::move(value), expiry, is_of_redis};
+    key = SnapshotKey{std::move(value), expiry, is_of_redis, each->lease};
   }
   RETURN_IF_ERROR(fetch_pages(std::move(pages)));
   return keys;

@@ -18,6 +18,7 @@ struct SnapshotKey {
   std::string value;  // as it is stored
   collections::OwnExpiry expiry;
   bool is_of_redis = false;  // FLUSHDB would delete it
+  uint64_t lease = 0;        // 0: none
 };
 
 class SnapshotReader final : private collections::Storage {

@@ -120,7 +120,8 @@ Workspace::View Workspace::view_of(const Store::Seen& seen) {
           .value = seen.value,
           .revision = seen.revision,
           .expires_ms = seen.expires_ms,
-          .modified_ms = seen.modified_ms};
+          .modified_ms = seen.modified_ms,
+          .is_expired = seen.is_expired};
 }
 
 Item Workspace::item_of(const std::string& key, const View& seen, bool with_value) {
@@ -187,6 +188,7 @@ Result<Outcome> Workspace::get(const Command& command, const std::string& key,
   }
   const bool is_get = command.what == Command::What::kGet;
   if (!seen.exists) return outcome_of(Kind::kDoesNotExist, key, is_get ? -1 : 0);
+  if (is_get) RETURN_IF_ERROR(store_.check_value(key, seen.value));
   return Outcome{.kind = is_get ? Kind::kGet : Kind::kExists,
                  .items = {item_of(key, seen, is_get)}};
 }
@@ -215,7 +217,7 @@ Result<Outcome> Workspace::set(const Command& command, const std::string& key,
         return fail(ErrorCode::kInvalid,
                     "Invalid SET CMPREV expression: expected an integer, found " +
                         std::string(name_of(wanted.type())));
-      holds = holds && seen.revision == wanted.integer();
+      holds = holds && seen.revision == wanted.integer() && (seen.exists || !seen.is_expired);
     }
     if (!holds) {
       Outcome unchanged = outcome_of(Kind::kNotSet, key, seen.revision);
@@ -329,7 +331,10 @@ Result<Outcome> Workspace::list(const Command& command, const std::string& key,
   }
   Outcome outcome;
   for (auto& [name, item] : all) {
-    if (command.names_only) item.value = name;
+    if (command.names_only)
+      item.value = name;
+    else
+      RETURN_IF_ERROR(store_.check_value(name, *item.value));
     bytes_listed_ += sizeof(Item) + name.size() + item.value->size();
     outcome.items.push_back(std::move(item));
   }

@@ -20,6 +20,7 @@ class Store {
     int64_t revision = -1;  // of a deleted key, too
     int64_t expires_ms = 0;
     int64_t modified_ms = 0;
+    bool is_expired = false;  // of an absent key: no condition holds for its revision
   };
   struct Listed {
     std::string key;
@@ -41,6 +42,8 @@ class Store {
                                              const Past& past, size_t bytes) = 0;
   // Whether the script may use a key that it has computed.
   virtual Result<> check_key(const Command& /*command*/, const std::string& /*key*/) { return {}; }
+  // Whether the bytes that a read has found are a value. Those of a Redis collection are not.
+  virtual Result<> check_value(std::string_view /*key*/, std::string_view /*value*/) { return {}; }
   virtual Result<int64_t> next(const std::string& sequence) = 0;
   virtual Result<> require(const std::string& lock, int64_t token) = 0;
   virtual Result<> sleep(int64_t ms) = 0;
@@ -110,6 +113,7 @@ class Workspace final : public Commands {
     int64_t revision = -1;
     int64_t expires_ms = 0;
     int64_t modified_ms = 0;
+    bool is_expired = false;
   };
   static View view_of(const Store::Seen& seen);
   static Item item_of(const std::string& key, const View& seen, bool with_value);

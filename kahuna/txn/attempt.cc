@@ -107,7 +107,7 @@ void Attempt::replace(std::string_view key, std::string_view value) {
   state_->writes.add(key, {.value = std::string(value), .keeps = Keeps::kExpiry});
 }
 void Attempt::put_keeping_ttl(std::string_view key, std::string_view value) {
-  state_->writes.add(key, {.value = std::string(value), .keeps = Keeps::kDeadline});
+  state_->writes.add_keeping_expiry(key, value);
 }
 void Attempt::put_keeping_lease(std::string_view key, std::string_view value,
                                 std::optional<Duration> ttl) {

@@ -125,8 +125,9 @@ class Attempt {
     Value value;        // a deleted key has a revision too
     Duration ttl = {};  // remaining; zero: it does not expire
     bool flushable = false;
-    std::string details;  // keys::Details, from a snapshot
-    uint64_t lease = 0;   // 0: none
+    std::string details;      // keys::Details, from a snapshot
+    uint64_t lease = 0;       // 0: none
+    bool is_expired = false;  // the key is absent, and no condition holds for its revision
   };
   void look(std::string_view key, Callback<void(Result<Seen>)> done);
   // For a key that this attempt has written, `done` runs inside the call.
@@ -160,7 +161,7 @@ class Attempt {
   // Keeps the key's expiry. replace() and extend() discard earlier writes of the key, and get()
   // does not reflect them correctly.
   void replace(std::string_view key, std::string_view value);
-  // These two need kKeptFieldsLevel. replace() keeps both the time to live and the lease.
+  // Keeps the key's time to live and its lease, or those of this attempt's earlier put.
   void put_keeping_ttl(std::string_view key, std::string_view value);
   void put_keeping_lease(std::string_view key, std::string_view value, std::optional<Duration> ttl);
   // The key ends with that lease. A lease that has ended since the attachment is a conflict. Needs

@@ -96,7 +96,8 @@ Attempt::Seen Attempt::State::seen_in(Reply& reply, Read& read) const {
             .value = {.value = std::move(reply.value),
                       .revision = reply.revision,
                       .stamp = reply.stamp,
-                      .version = reply.version}};
+                      .version = reply.version},
+            .is_expired = reply.is_expired};
   uint64_t ttl_ms = 0;
   read = {reply.at, reply.version};
   if (is_single_partition()) {

@@ -21,9 +21,8 @@ uint64_t AttemptWrites::Write::ttl_ms() const {
 void AttemptWrites::Write::apply_to(Item& item) const {
   item.value = {.value = keeps == Keeps::kValue ? item.value.value : value.value_or("")};
   item.identity = 0;
-  if (ttl || (keeps != Keeps::kExpiry && keeps != Keeps::kDeadline))
-    item.ttl = Duration::millis(static_cast<int64_t>(ttl_ms()));
-  if (keeps == Keeps::kNothing || keeps == Keeps::kDeadline) item.lease = 0;
+  if (ttl || keeps != Keeps::kExpiry) item.ttl = Duration::millis(static_cast<int64_t>(ttl_ms()));
+  if (keeps == Keeps::kNothing) item.lease = 0;
   if (keeps == Keeps::kNewLease) item.lease = attachment.lease;
 }
 
@@ -42,6 +41,19 @@ void AttemptWrites::add(std::string_view key, Write write) {
   }
   bytes_ += bytes_of(key, write);
   before = std::move(write);
+}
+
+void AttemptWrites::add_keeping_expiry(std::string_view key, std::string_view value) {
+  const auto before = last_.find(key);
+  if (before == last_.end() || before->second.unit < unit_)
+    return add(key, {.value = std::string(value), .keeps = Keeps::kExpiry});
+  const Write& own = before->second;
+  // An extension has kept the lease, and set the time to live.
+  const Keeps of_extension = own.ttl ? Keeps::kExpiry : Keeps::kLease;
+  add(key, {.value = std::string(value),
+            .ttl = own.ttl,
+            .keeps = own.keeps == Keeps::kValue ? of_extension : own.keeps,
+            .attachment = own.attachment});
 }
 
 void AttemptWrites::set_events(std::string_view key, std::string events) {

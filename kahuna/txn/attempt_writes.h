@@ -41,6 +41,8 @@ class AttemptWrites {
   size_t bytes() const { return bytes_; }
 
   void add(std::string_view key, Write write);
+  // The key ends as it would have without this write, by its time to live and by its lease.
+  void add_keeping_expiry(std::string_view key, std::string_view value);
   // The key must have been written.
   void set_events(std::string_view key, std::string events);
   void keep() { ++unit_; }

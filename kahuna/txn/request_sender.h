@@ -87,7 +87,8 @@ struct Reply {
   // The read may show a write that was applied after `at` was issued.
   bool uncertain = false;
   Queued queued = Queued::kNo;
-  Timestamp age;  // of a transaction that has queued
+  Timestamp age;            // of a transaction that has queued
+  bool is_expired = false;  // of a read that finds no key: no condition holds for `revision`
 };
 
 class RequestSender {

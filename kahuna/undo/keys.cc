@@ -4,6 +4,7 @@
 
 #include "kahuna/client/leases.h"
 #include "kahuna/importer/key_writer.h"
+#include "kahuna/importer/lease_ends.h"
 #include "kahuna/partition/format/held_keys.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/undo/collection.h"
@@ -120,8 +121,11 @@ class KeysUndo {
   Result<> restore(const StoredKey& past, const Record& present) {
     const Record& record = past.record;
     const std::string key = job_.target_of(partition::key_of(record.position));
-    ASSIGN_OR_RETURN(const bool has_lease, is_lease_alive(record.lease));
-    if (!has_lease || (record.deadline && *record.deadline <= time())) {
+    std::optional<Time> lease_end;
+    if (record.lease != 0) {
+      ASSIGN_OR_RETURN(lease_end, leases_.find(s_, record.lease));
+    }
+    if ((record.lease != 0 && !lease_end) || (record.deadline && *record.deadline <= time())) {
       job_.leave_expired(key);
       return {};
     }
@@ -133,20 +137,11 @@ class KeysUndo {
     restored.deadline = record.deadline;
     restored.if_absent = !job_.overwrites && !present.is_alive;
     if (!job_.overwrites && present.is_alive) restored.if_revision = present.revision;
-    return record.lease != 0 && !is_tree ? put_leased(restored, record.lease)
-                                         : write(std::move(restored), past);
-  }
-
-  Result<bool> is_lease_alive(uint64_t lease) {
-    if (!leases_.contains(lease)) {
-      const auto start = [&](auto done) {
-        client::show_lease(job_.client, lease, {}, std::move(done));
-      };
-      ASSIGN_OR_RETURN(const auto shown,
-                       await<Result<std::optional<client::LeaseInfo>>>(s_, start));
-      leases_[lease] = shown.has_value();
-    }
-    return leases_[lease];
+    if (!lease_end) return write(std::move(restored), past);
+    // The put of a leased key takes no pages.
+    if (!is_tree) return put_leased(restored, record.lease);
+    restored.deadline = std::min(record.deadline.value_or(*lease_end), *lease_end);
+    return write(std::move(restored), past);
   }
 
   Result<> put_leased(const importer::StoredKey& write, uint64_t lease) {
@@ -156,8 +151,8 @@ class KeysUndo {
                               std::move(done));
     });
     if (!reply) {
-      leases_.erase(lease);
-      if (is_lease_alive(lease).value_or(true)) return fail(reply.error());
+      leases_.forget(lease);
+      if (const auto end = leases_.find(s_, lease); !end || *end) return fail(reply.error());
     }
     if (reply && reply->done)
       ++job_.counts.written;
@@ -185,7 +180,7 @@ class KeysUndo {
                               {.gathered_keys = 2048,
                                .gathered_bytes = size_t{1} << 20,
                                .on_skipped = std::bind_front(&Job::skip, &job_)}};
-  std::map<uint64_t, bool> leases_{{0, true}};  // whether each is alive
+  importer::LeaseEnds leases_{job_.client};
 };
 
 }  // namespace

@@ -3,7 +3,8 @@
 //   UN1 only differences are written. So a repeated call goes on where an interrupted one has stopped;
 //   UN2 each write demands that its key is as in the snapshot `present`. So a later write of a client wins,
 //       unless the job overwrites;
-//   UN3 a key comes back with its deadline, lease and type, or not at all;
+//   UN3 a key comes back with its deadline, lease and type, or not at all. A key with pages gets its lease's
+//       remaining time in place of the lease;
 //   UN4 a reader sees a collection wholly as it was, or wholly as it is (importer/key_writer.h).
 //
 // An undo is no transaction. It leaves locks, sequences and users alone.

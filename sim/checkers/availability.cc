@@ -147,6 +147,7 @@ constexpr std::array kExemptions{
                 return f.is(ErrorCode::kInvalid) && f.says("lease") && f.says("has ended");
               }},
     Exemption{"no integer", [](const Failure& f) { return f.says("is not an integer"); }},
+    Exemption{"leased source", [](const Failure& f) { return f.says("belongs to a lease"); }},
     Exemption{"quota", [](const Failure& f) { return f.period.has_quotas && f.says("quota"); }},
     Exemption{"session lock", meets_the_lock_of_a_session},
     Exemption{"retention", is_beyond_retention},

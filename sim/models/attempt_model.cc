@@ -41,7 +41,7 @@ void AttemptModel::write() {
     verb = Verb(random.between(uint64_t(Verb::kReplace), uint64_t(Verb::kExtend)));
   Write write{.keeps_value = verb == Verb::kExtend,
               .keeps_ttl = verb == Verb::kReplace || verb == Verb::kKeepTtl,
-              .keeps_lease = verb == Verb::kReplace || verb >= Verb::kKeepLease};
+              .keeps_lease = verb >= Verb::kReplace};
   const std::string value = write.keeps_value ? stored_.at(name).value : model_.draw_value();
   if (verb != Verb::kDelete) write.value = value;
   if (write.value && !write.keeps_ttl && random.chance(1, 2)) write.ttl = test_.draw_long_ttl();

@@ -133,7 +133,8 @@ void KeyModel::put(const std::string& name) {
   std::string call = fmt::format("put {} '{}'", name, put.value);
   const bool holds = draw_conditions(key, options.conditions, call);
   if (test_.random().chance(2, 5)) options.ttl = test_.draw_long_ttl();
-  options.keep_ttl = !options.ttl && test_.random().chance(1, 2);
+  options.keep_ttl = !options.ttl && test_.random().chance(1, 2) &&
+                     (key.lease == 0 || !test_.state().workload.may_lack(kKeptLeaseLevel));
   if (options.ttl) call += " ttl=" + to_string(*options.ttl);
   if (options.keep_ttl) call += " keep-ttl";
   const auto reply = test_.call<WriteReply>(call, [&](auto done) {
@@ -143,6 +144,7 @@ void KeyModel::put(const std::string& name) {
   if (!holds) return expect_unchanged(key, reply);
   if (options.ttl) put.deadline = test_.deadline(*options.ttl);
   if (options.keep_ttl) put.deadline = key.deadline;
+  if (options.keep_ttl) put.lease = key.lease;
   put.version = reply.version;
   put.revision = reply.revision.value();
   note_put(name, put);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/partition/format/hidden_keys.h"
+#include "runtime/reason.h"
 #include "sim/records/workload.h"
 
 namespace kahuna::sim::records {
@@ -17,11 +18,20 @@ Call& Actor::begin(Call call) {
                                  .key = history.name(round.name(key))});
   call.began = history.events();
   call.began_ms = now_ms();
+  call.may_match_expired = issuer.state().workload.may_lack(kExpiryMarkLevel);
+  round.has_pushed |= std::ranges::count(call.steps, Verb::kPush, &Step::verb) > 0;
   return round.calls.emplace_back(std::move(call));
 }
 
-void Actor::end(Call& call, const Result<>& outcome) {
+void Actor::end(Call& call, Result<> outcome) {
   History& history = issuer.state().history;
+  const bool meets_list = !outcome && outcome.error().reason == Reason::kWrongType;
+  if (meets_list && !round.has_pushed) reject("a string is refused as a list: " + describe(call));
+  // The refusal of one read shows the type of its key.
+  if (meets_list && call.guards.empty() && call.steps.size() == 1 && !call.writes()) {
+    call.steps[0].before = kUnreadList;
+    outcome = {};
+  }
   if (!outcome) {
     const bool is_unknown = did_it_happen(outcome.error().code) == Happened::kUnknown;
     call.outcome = is_unknown ? Call::Outcome::kUnknown : Call::Outcome::kRefused;
@@ -29,8 +39,8 @@ void Actor::end(Call& call, const Result<>& outcome) {
     const bool is_of_a_frontend = call.protocol.starts_with("redis") ||
                                   call.protocol.starts_with("compat") ||
                                   call.protocol.starts_with("v1");
-    return is_of_a_frontend ? issuer.give_up(call.operation, outcome.error())
-                            : issuer.fail(call.operation, outcome.error());
+    return is_of_a_frontend || meets_list ? issuer.give_up(call.operation, outcome.error())
+                                          : issuer.fail(call.operation, outcome.error());
   }
   issuer.end(call.operation, Reply{.done = true});
   call.outcome = Call::Outcome::kDone;
@@ -62,8 +72,10 @@ std::unexpected<Error> Actor::reject(const std::string& text) {
 
 http::Arrival Actor::over_http(const Call& call) {
   constexpr uint64_t kAboveArrivals = 60'000'000;
-  return {s, http, kAboveArrivals + call.operation, random.split("http", random.next()),
-          http.draw_route(random)};
+  http::Arrival over{s, http, kAboveArrivals + call.operation, random.split("http", random.next()),
+                     http.draw_route(random)};
+  over.route.has_collections = &round.has_pushed;
+  return over;
 }
 
 size_t Actor::lease_number(uint64_t id) const {
@@ -90,13 +102,19 @@ void abandon_calls(Issuer& issuer, Round& round) {
 
 Seen seen_of(std::string_view value, std::optional<int64_t> revision,
              std::optional<int64_t> version, std::optional<int64_t> ttl_ms) {
-  const bool is_list = value.starts_with(partition::kCollectionBegin);
   return {.exists = true,
-          .type = is_list ? Type::kList : Type::kString,
-          .value = is_list ? std::nullopt : std::optional<std::string>(value),
+          .type = Type::kString,
+          .value = std::string(value),
           .ttl_ms = ttl_ms,
           .revision = revision,
           .version = version};
+}
+
+Seen of_stored_form(Seen seen) {
+  if (!seen.value || !partition::is_stored_form(*seen.value)) return seen;
+  seen.type = Type::kList;
+  seen.value.reset();
+  return seen;
 }
 
 Seen seen_of(const client::Value& value, std::optional<Duration> ttl) {

@@ -20,7 +20,7 @@ struct Actor {
 
   // The call stays at its address.
   Call& begin(Call call);
-  void end(Call& call, const Result<>& outcome);
+  void end(Call& call, Result<> outcome);
   int64_t now_ms() const;
   void sleep(int64_t ms) { s.sleep_until(issuer.host().clock->now() + Duration::millis(ms)); }
   // Fails the run. Returns an unknown outcome.
@@ -46,10 +46,13 @@ struct Actor {
 void abandon_calls(Issuer& issuer, Round& round);
 
 inline const Seen kAbsent{.exists = false};
-// Of an existing key. Only Redis shows the elements of a list.
+inline const Seen kUnreadList{.exists = true, .type = Type::kList};
+// Of a string.
 Seen seen_of(std::string_view value, std::optional<int64_t> revision = {},
              std::optional<int64_t> version = {}, std::optional<int64_t> ttl_ms = {});
 Seen seen_of(const client::Value& value, std::optional<Duration> ttl = {});
+// For a read that has asked for the stored form of a list.
+Seen of_stored_form(Seen seen);
 // Puts reads of the first `keys` keys before the call's steps. They find nothing until note_item().
 void prepend_scan(Call& call, size_t keys);
 

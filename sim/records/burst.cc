@@ -123,6 +123,7 @@ void Burst::watch(Round& round) {
                         const std::vector<client::Event>& events, const std::string&) {
     for (const client::Event& event : events) {
       Seen seen = event.what == client::Event::What::kPut ? seen_of(event.value) : kAbsent;
+      if (event.is_value_omitted) seen = kUnreadList;
       seen.revision = event.revision.value();
       for (size_t key = 0; key < kKeys; ++key)
         if (event.key == round.name(key))

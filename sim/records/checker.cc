@@ -154,7 +154,8 @@ std::optional<std::string> check_events(const Round& round, const std::vector<Ev
       const auto event = reported[step.key].find(step.before.revision.value_or(-1));
       if (event == reported[step.key].end()) continue;
       const Seen& seen = *event->second;
-      if (seen.exists == false || (step.before.value && step.before.value != seen.value))
+      if (seen.exists == false || (step.before.type && step.before.type != seen.type) ||
+          (step.before.value && step.before.value != seen.value))
         return fmt::format("key {}: a watch reports{}, unlike a read\n  {}", round.name(step.key),
                            describe(seen), describe(call));
     }

@@ -108,7 +108,9 @@ class CallDraw {
     if (verb == Verb::kPut && random_.chance(theme.lease_percent, 100)) step.lease = lease();
     if (step.lease != 0) return step;
     if (!random_.chance(theme.ttl_percent, 100)) {
-      step.keeps_ttl = verb == Verb::kPut && random_.chance(1, 2);
+      const bool may_lose_lease = actor_.issuer.state().workload.may_lack(kKeptLeaseLevel) &&
+                                  std::ranges::any_of(round_.leases, &Lease::id);
+      step.keeps_ttl = verb == Verb::kPut && random_.chance(1, 2) && !may_lose_lease;
       return step;
     }
     // The model does not know the rest of a short time, so it could not compare two of them.

@@ -37,9 +37,11 @@ bool holds(const Condition& condition, const Records& records) {
 }
 
 // Unlike a guard, a write also compares the revision of an absent key.
-bool allows(const Step& step, const Records& records) {
+bool allows(const Call& call, const Step& step, const Records& records) {
   if (step.condition.kind != If::kRevision) return holds(step.condition, records);
   const Record& record = records[step.key];
+  if (record.is_expired && !record.exists() && (!call.may_match_expired || step.is_done == false))
+    return false;
   return record.revision_min == step.condition.number &&
          (record.revision_max == record.revision_min || step.is_done == true);
 }
@@ -127,7 +129,7 @@ class Transaction {
   // Returns the step's result; none: it is not done.
   std::optional<std::string> execute(const Step& step) {
     Record& record = records_[step.key];
-    if (!allows(step, records_) || (step.needs_string && record.type == Type::kList))
+    if (!allows(call_, step, records_) || (step.needs_string && record.type == Type::kList))
       return std::nullopt;
     switch (step.verb) {
       case Verb::kGet:
@@ -143,7 +145,7 @@ class Transaction {
       case Verb::kRename:
       case Verb::kCopy: break;
     }
-    if (!record.exists()) return std::nullopt;
+    if (!record.exists() || (step.has_target() && record.lease != 0)) return std::nullopt;
     if (step.has_target()) assign_contents(write(step.to, record.type), record);
     if (step.verb != Verb::kCopy) assign_contents(write(step.key, Type::kNone), {});
     return "";
@@ -169,8 +171,9 @@ class Transaction {
   std::string put(const Step& step) {
     Record& record = write(step.key, Type::kString);
     record.value = step.value;
+    if (step.keeps_ttl) return "";
     record.lease = step.lease;
-    if (!step.keeps_ttl) set_ttl(record, step.ttl_ms);
+    set_ttl(record, step.ttl_ms);
     return "";
   }
 
@@ -217,6 +220,7 @@ class Transaction {
     const Record& before = before_[key];
     if (written_[key] == Written::kNothing || (!record.exists() && !before.exists())) return;
     record.version = 0;
+    record.is_expired = false;
     if (written_[key] == Written::kTtl) {
       // Two short times may lead to one deadline.
       const bool are_short = std::min(record.ttl_ms, before.ttl_ms) > 0 &&
@@ -255,6 +259,7 @@ std::optional<Mismatch> run_call(const Call& call, Records& records) {
 bool expire(Record& record, int64_t now_ms) {
   if (record.due_ms - kRoundingMs > now_ms) return false;
   record = removed(record, 0);
+  record.is_expired = true;
   return true;
 }
 
@@ -272,7 +277,7 @@ uint64_t hash_of(const Records& records) {
   for (const Record& each : records)
     add(each.type, each.ttl_ms, each.due_ms, each.lease, each.revision_min, each.revision_max,
         each.open_commit_end, each.was_absent, each.version, each.shown_version, each.watches,
-        each.watches_of_absence, detail::name_hash(each.value));
+        each.watches_of_absence, each.is_expired, detail::name_hash(each.value));
   return hash;
 }
 

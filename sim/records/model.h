@@ -3,8 +3,10 @@
 //   RM1 a commit raises the revision of a key once, unless it changes only the time to live. The
 //       end of a lease raises it too, and an expiry does not;
 //   RM2 each write gives the key a version above all that reads have shown;
-//   RM3 a put, rename or copy sets the key's lease. All other writes keep it;
-//   RM4 a key may expire at any moment after its time to live or its lease may have ended.
+//   RM3 a put sets the key's lease, unless it keeps the time to live. A rename or copy frees its
+//       target, and refuses a source with a lease. All other writes keep the lease;
+//   RM4 a key may expire at any moment after its time to live or its lease may have ended;
+//   RM5 no condition on a revision holds for an expired key.
 #pragma once
 
 #include "sim/records/transcript.h"
@@ -27,6 +29,8 @@ struct Record {
   // A bit for each kWatch step after which no commit has changed the record; and those bits before
   // the open commit, if that has created the key.
   uint64_t watches = 0, watches_of_absence = 0;
+
+  bool is_expired = false;  // while it is absent
 
   bool exists() const { return type != Type::kNone; }
   friend bool operator==(const Record&, const Record&) = default;

@@ -101,13 +101,15 @@ Result<> native_plan(Actor& actor, Call& call) {
     else
       steps[i].before =
           found.done ? seen_with_lease(actor, found.value, found.ttl, found.lease) : kAbsent;
+    if (actor.issuer.state().workload.may_lack(kWrongTypeLevel))
+      steps[i].before = of_stored_form(steps[i].before);
     if (steps[i].verb == Verb::kPut) steps[i].version = reply.version.value();
   }
   return {};
 }
 
 bool is_attempt_step(const Step& step) {
-  return is_key_request(step) && step.verb != Verb::kAdd && step.lease == 0 && !step.keeps_ttl &&
+  return is_key_request(step) && step.verb != Verb::kAdd && step.lease == 0 &&
          step.condition.kind == If::kAlways;
 }
 
@@ -121,7 +123,10 @@ Result<> run_attempt(Actor& actor, Call& call, size_t scanned, client::Transacti
   }
   for (Step& step : std::span(call.steps).subspan(scanned)) {
     const std::string key = actor.name(step);
-    if (step.verb == Verb::kPut) attempt.put(key, step.value, Duration::millis(step.ttl_ms));
+    if (step.keeps_ttl)
+      attempt.put_keeping_ttl(key, step.value);
+    else if (step.verb == Verb::kPut)
+      attempt.put(key, step.value, Duration::millis(step.ttl_ms));
     if (step.verb == Verb::kDelete) attempt.remove(key);
     if (step.verb == Verb::kExtend) attempt.extend(key, ttl_of(step));
     if (step.writes()) continue;

@@ -2,6 +2,7 @@
 #include <fmt/core.h>
 
 #include "kahuna/client/scripts.h"
+#include "runtime/reason_texts.h"
 #include "sim/records/protocol.h"
 
 namespace kahuna::sim::records {
@@ -63,6 +64,7 @@ Result<client::ScriptOutcome> run_native_script(Actor& actor, const std::string&
   auto outcome = await<Result<client::ScriptOutcome>>(actor.s, [&](auto done) {
     client::run_script(actor.issuer.host(), actor.native, {.text = text}, std::move(done));
   });
+  if (outcome && outcome->reason.contains(kWrongTypeText)) return fail(wrong_type_error({}));
   if (outcome && !outcome->ok()) return fail(ErrorCode::kUnavailable, outcome->reason);
   return outcome;
 }

@@ -1,5 +1,6 @@
 // Calls through kahuna.v1, by gRPC or Connect. Most writes have a request id, and some are repeated.
 #include "kahuna/client/leases.h"
+#include "runtime/reason_texts.h"
 #include "sim/frontends/http/v1_client.h"
 #include "sim/records/protocol.h"
 
@@ -54,16 +55,21 @@ Fields v1_fields(const Actor& actor, const Step& step) {
 Result<> v1_request(Actor& actor, Call& call) {
   constexpr std::array kByVerb{&kV1Get, &kV1Put, &kV1Delete, &kV1Extend, &kV1Add};
   Step& step = call.steps[0];
-  const auto sent = send_v1(actor, call, *kByVerb.at(size_t(step.verb)), v1_fields(actor, step));
+  Fields request = v1_fields(actor, step);
+  const bool is_stored = step.verb == Verb::kGet && actor.random.chance(1, 2);
+  if (is_stored) request.emplace_back("stored_form", 1);
+  const auto sent = send_v1(actor, call, *kByVerb.at(size_t(step.verb)), request);
   if (!sent) {
     if (sent.error().text != (step.verb == Verb::kExtend ? "not_found" : "failed_precondition"))
       return fail(sent.error());
+    if (step.verb == Verb::kGet && !is_stored) return fail(wrong_type_error({}));
     step.is_done = false;
     return {};
   }
   const Message& reply = *sent;
   if (step.verb == Verb::kGet) {
     step.before = v1_entry(actor, reply["entry"]);
+    if (is_stored) step.before = of_stored_form(step.before);
   } else if (step.verb == Verb::kDelete) {
     step.is_done = reply["deleted"].number != 0;
   } else {
@@ -110,6 +116,8 @@ Result<> v1_plan(Actor& actor, Call& call) {
     if (steps[i].verb == Verb::kDelete) steps[i].is_done = results[i]["found"].number != 0;
     if (steps[i].writes()) continue;
     steps[i].before = v1_entry(actor, results[i]["entry"]);
+    if (actor.issuer.state().workload.may_lack(kWrongTypeLevel))
+      steps[i].before = of_stored_form(steps[i].before);
   }
   return {};
 }
@@ -153,10 +161,11 @@ Result<> v1_transaction(Actor& actor, Call& call) {
 Result<> v1_listing(Actor& actor, Call& call) {
   std::string token;
   do {
-    const Fields request{{"prefix", actor.round.prefix()}, {"page_token", token}};
+    const Fields request{
+        {"prefix", actor.round.prefix()}, {"page_token", token}, {"stored_form", 1}};
     ASSIGN_OR_RETURN(const Message page, send_v1(actor, call, kV1List, request));
     for (const Message& entry : page.all("entries"))
-      actor.note_item(call, entry["key"].text, v1_entry(actor, entry));
+      actor.note_item(call, entry["key"].text, of_stored_form(v1_entry(actor, entry)));
     token = page["next_page_token"].text;
   } while (!token.empty());
   return {};

@@ -131,7 +131,7 @@ Result<> note_redis_reply(const RedisCommand& command, const Value& reply, Step&
     step.before.type = needs_list ? Type::kString : Type::kList;
   } else if (reply.text.contains("no such key")) {
     step.before = kAbsent;
-  } else if (reply.text.contains("not an integer")) {
+  } else if (reply.text.contains("not an integer") || reply.text.contains("belongs to a lease")) {
     step.is_done = false;
   } else {
     return redis_outcome(reply);

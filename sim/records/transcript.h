@@ -107,8 +107,9 @@ struct Call {
   std::vector<Condition> guards;
   std::vector<Step> steps, otherwise;
   std::optional<bool> guards_held;
-  bool may_share_commit = false;  // Redis commits the commands of several clients together
-  bool is_snapshot = false;       // it is strict only for each key alone
+  bool may_share_commit = false;   // Redis commits the commands of several clients together
+  bool is_snapshot = false;        // it is strict only for each key alone
+  bool may_match_expired = false;  // the cluster may be below kExpiryMarkLevel
   Outcome outcome = Outcome::kOpen;
   uint32_t operation = 0;                  // in the History
   std::optional<uint32_t> follows;         // the last done operation before it in a pipeline
@@ -143,6 +144,8 @@ struct Round {
   int64_t values = 0, long_ttls = 0, watches = 0;  // drawn so far
   int64_t latency_ms = 10;                         // of the last write
   std::array<Seen, kKeys> shown;                   // by the last read or put with a version
+
+  bool has_pushed = false;  // so a key may be a list
 
   std::string prefix() const;
   std::string bucket(size_t key) const;

@@ -22,8 +22,8 @@ class RecordsGenerator final : public Generator {
     Callback<void()> get = [this, key = std::string(key), done = std::move(done)]() mutable {
       Operation op = operation(key, kNoArrival, Function::kWrite);
       op.writes = false;
-      const auto to_reply = [](const auto& found) { return Reply{.done = found.has_value()}; };
-      issuer_.client().get(key, {}, record(issuer_.begin(op), to_reply, std::move(done)));
+      const auto to_reply = [](const auto& found) { return Reply{.done = found.exists}; };
+      issuer_.client().exists(key, {}, record(issuer_.begin(op), to_reply, std::move(done)));
     };
     if (has_audited_ && !burst_) return get();
     after_burst_.push_back(std::move(get));

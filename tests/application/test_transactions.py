@@ -367,6 +367,7 @@ def test_puts_keep_a_ttl_or_take_a_lease(sim: Simulation) -> None:
         txn.put("k/3", "", ttl=300)
         txn.put("k/3", "", keep_ttl=True)
         txn.put("k/4", "", lease=lease)
+        txn.put("k/4", "", keep_ttl=True)
         assert expiries([*map(txn.get, keys)]) == expiries(txn.scan("k")) == expected
 
     def too_late(txn: kahuna.Transaction) -> None:
@@ -375,7 +376,7 @@ def test_puts_keep_a_ttl_or_take_a_lease(sim: Simulation) -> None:
 
     db, keys = sim.client(), ["k/1", "k/2", "k/3", "k/4"]
     with db.lease() as lease:
-        expected = [(6, None), (None, None), (3, None), (None, lease.id)]
+        expected = [(6, None), (None, lease.id), (3, None), (None, lease.id)]
         db.put("k/1", "", ttl=600)
         db.put("k/2", "", lease=lease)
         db.transaction(body)
@@ -385,7 +386,7 @@ def test_puts_keep_a_ttl_or_take_a_lease(sim: Simulation) -> None:
     with pytest.raises(kahuna.LeaseLost) as failure:
         db.transaction(too_late)
     time.sleep(1)
-    assert (failure.value.reason, list(db.keys())) == ("lease-ended", keys[:3])
+    assert (failure.value.reason, list(db.keys())) == ("lease-ended", ["k/1", "k/3"])
 
 
 def hold_until_due(sim: Simulation, bucket: str) -> None:

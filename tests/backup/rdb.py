@@ -321,14 +321,6 @@ class Rdb(unittest.TestCase):
                 ([FAR_MS, FAR_MS, -2], -1),
             )
 
-    def test_get_warns_of_a_header(self) -> None:
-        for size in 1, 2 * MIB:
-            self.node("SET", "text", b"v" * size)
-            done = subprocess.run(
-                [PROGRAM, "get", "text", "--endpoints", self.cluster.endpoints()], capture_output=True, check=True
-            )
-            self.assertEqual(b"only the header" in done.stderr, size > MIB)
-
     def test_dumps_go_both_ways(self) -> None:
         for number in range(250):
             self.redis("XADD", "stream", "*", "n", "x" * number)

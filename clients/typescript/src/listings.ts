@@ -154,6 +154,8 @@ export interface Change {
   value: Uint8Array | undefined;
   revision: bigint;
   version: bigint;
+  /** The key was a collection or a large string of Redis, so `value` is empty. */
+  valueOmitted?: true;
 }
 
 /** @internal */
@@ -163,10 +165,11 @@ export async function* listHistory(sender: Sender, key: Buffer): AsyncGenerator<
     const body = schema.History.encode({ from });
     const response = await sender.call({ kind: Kind.History, key, body });
     from = -1n;
-    for (const { alive, value, revision, version } of schema.Versions.decode(response.body)
-      .versions) {
+    const { versions } = schema.Versions.decode(response.body);
+    for (const { alive, value, revision, version, valueOmitted } of versions) {
       from = revision - 1n;
-      yield withJson({ value: alive ? value : undefined, revision, version });
+      const change = { value: alive ? value : undefined, revision, version };
+      yield withJson(valueOmitted ? { ...change, valueOmitted } : change);
     }
   } while (from >= 0n);
 }

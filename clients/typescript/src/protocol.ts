@@ -62,7 +62,6 @@ export enum Kind {
 export enum Keeps {
   Nothing = 0,
   Expiry = 1,
-  Deadline = 4,
   NewLease = 6,
 }
 

@@ -23,6 +23,7 @@ export const REASONS = {
   21: 'script-failed',
   22: 'unknown-field',
   23: 'locked',
+  24: 'wrong-type',
 } as const;
 
 export type Reason = (typeof REASONS)[keyof typeof REASONS];

@@ -183,6 +183,7 @@ export interface Response {
   queued: number;
   reason: number;
   waited: boolean;
+  expired: boolean;
 }
 export const Response = new Table<Response>([
   ['id', 0, 'Q', 0n],
@@ -207,6 +208,7 @@ export const Response = new Table<Response>([
   ['queued', 19, 'B', 0],
   ['reason', 20, 'B', 0],
   ['waited', 21, '?', false],
+  ['expired', 22, '?', false],
 ]);
 
 export interface Put {
@@ -273,12 +275,14 @@ export interface Version {
   version: bigint;
   alive: boolean;
   value: Buffer;
+  valueOmitted: boolean;
 }
 export const Version = new Table<Version>([
   ['revision', 0, 'q', 0n],
   ['version', 1, 'Q', 0n],
   ['alive', 2, '?', false],
   ['value', 3, 'bytes', EMPTY],
+  ['valueOmitted', 4, '?', false],
 ]);
 
 export interface Versions {
@@ -870,6 +874,7 @@ export interface Event {
   version: bigint;
   partition: bigint;
   index: bigint;
+  valueOmitted: boolean;
 }
 export const Event = new Table<Event>([
   ['what', 0, 'B', 0],
@@ -879,6 +884,7 @@ export const Event = new Table<Event>([
   ['version', 4, 'Q', 0n],
   ['partition', 5, 'Q', 0n],
   ['index', 6, 'Q', 0n],
+  ['valueOmitted', 7, '?', false],
 ]);
 
 export interface Events {

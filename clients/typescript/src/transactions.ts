@@ -259,7 +259,7 @@ export class Transaction {
     const name = this.#name(key);
     const own = this.#writes.get(toText(name));
     if (!own) return this.#stored(name);
-    const stored = own.keeps === Keeps.Deadline ? await this.#stored(name) : undefined;
+    const stored = own.keeps === Keeps.Expiry ? await this.#stored(name) : undefined;
     return own.deletes ? undefined : entryAfter(own, stored);
   }
 

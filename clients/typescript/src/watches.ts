@@ -24,6 +24,8 @@ export interface WatchEvent extends Entry {
   readonly type: 'put' | 'delete' | 'expire';
   /** A new watch with this as `after` continues behind the event. */
   readonly token: string;
+  /** The put wrote a collection or a large string of Redis, so `value` is empty. */
+  readonly valueOmitted?: true;
 }
 
 /** Events for one reader. The watch holds no resources while the reader does not wait. */
@@ -115,6 +117,7 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
       const ends = events[i + 1]?.partition !== partition || events[i + 1]?.index !== index;
       if (index) this.#positions.set(partition, ends ? index : index - 1n);
       const entry = new Entry(toText(key), value, revision, version);
+      if (events[i]!.valueOmitted) Object.assign(entry, { valueOmitted: true });
       this.#events.push(Object.assign(entry, { type: TYPES[what]!, token: this.#token() }));
     });
     for (const [partition, index] of positions) if (index) this.#positions.set(partition, index);

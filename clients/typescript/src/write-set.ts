@@ -15,8 +15,10 @@ const LEASED_KEYS_MAX = 1000;
 
 /** The key as its own transaction reads it. */
 export function entryAfter(write: Write, stored: Entry | undefined): Entry {
-  const ttlMs = write.keeps === Keeps.Deadline ? BigInt(stored?.ttlMs ?? 0) : write.ttlMs;
-  return new Entry(toText(write.key), toBytes(write.value), -1n, 0n, ttlMs, write.lease);
+  const kept = write.keeps === Keeps.Expiry ? stored : undefined;
+  const ttlMs = kept ? BigInt(kept.ttlMs ?? 0) : write.ttlMs;
+  const lease = kept?.lease ? BigInt(`0x${kept.lease}`) : write.lease;
+  return new Entry(toText(write.key), toBytes(write.value), -1n, 0n, ttlMs, lease);
 }
 
 /** The last write of each key, by the key's text. */
@@ -34,9 +36,8 @@ export class WriteSet extends Map<string, Write> {
       return this.add(key, { value, keeps: Keeps.NewLease, lease: id });
     }
     if (!keepTtl) return this.add(key, { value, ttlMs });
-    const earlier = this.get(toText(key)) ?? { keeps: Keeps.Deadline, ttlMs };
-    const keeps = earlier.keeps === Keeps.Deadline ? Keeps.Deadline : Keeps.Nothing;
-    this.add(key, { value, keeps, ttlMs: earlier.ttlMs });
+    const earlier = this.get(toText(key)) ?? { keeps: Keeps.Expiry, ttlMs, lease: 0n };
+    this.add(key, { value, keeps: earlier.keeps, ttlMs: earlier.ttlMs, lease: earlier.lease });
   }
 
   add(key: Buffer, fields: Partial<Write>): void {

@@ -8,6 +8,7 @@
 #include "kahuna/cli/data/redis_entries.h"
 #include "kahuna/cli/data/verbs.h"
 #include "kahuna/console/output.h"
+#include "kahuna/importer/lease_ends.h"
 #include "kahuna/importer/snapshot_reader.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/position.h"
@@ -77,6 +78,7 @@ class Export final : public Verb {
     ASSIGN_OR_RETURN(Timestamp at, resolve(world, client, as_of_));
     if (format_ == "csv") console::write(kCsvHeader);
     Pager pager(world, client);
+    leases_.emplace(client);
     const int databases =
         prefix_.starts_with(partition::kReservedPrefix) ? 1 : partition::kDatabases;
     for (int database = 0; database < databases; ++database)
@@ -133,7 +135,7 @@ class Export final : public Verb {
       if (whole.items.empty() && whole.type != collections::Type::kStream) continue;
       if (persists_fields_)
         for (collections::Item& item : whole.items) item.expires_ms = 0;
-      const collections::TtlMs ttl_ms = found[i]->expiry.ttl_ms;
+      ASSIGN_OR_RETURN(const collections::TtlMs ttl_ms, time_to_live(s, *found[i]));
       if (const auto [database, key] = partition::split_database(names[i]); rdb_) {
         rdb_->add(database, key, whole, ttl_ms ? now_ms + *ttl_ms : rdb::kNever);
         continue;
@@ -145,6 +147,16 @@ class Export final : public Verb {
     return rdb_ ? rdb_->take() : text;
   }
 
+  // A file has no leases, so a leased key gets the time that its lease has left.
+  Result<collections::TtlMs> time_to_live(Suspend s, const importer::SnapshotKey& key) {
+    if (key.lease == 0) return key.expiry.ttl_ms;
+    ASSIGN_OR_RETURN(const std::optional<Time> end, leases_->find(s, key.lease));
+    const Time now = s.fibers().clock().now();
+    const int64_t left_ms = std::max<int64_t>((end.value_or(now) - now).millis(), 1);
+    return std::min(key.expiry.ttl_ms.value_or(left_ms), left_ms);
+  }
+
+  std::optional<importer::LeaseEnds> leases_;  // during print_all()
   std::optional<rdb::FileWriter> rdb_;
   bool persists_fields_ = false;
   std::string prefix_, format_ = "jsonl", as_of_, keyspace_, revision_text_;

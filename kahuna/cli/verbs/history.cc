@@ -33,13 +33,18 @@ class HistoryVerb final : public Verb {
       if (connect.json) {
         Object out;
         out.number("revision", value.revision.value());
-        version.alive ? out.text_or_bytes("value", value.value) : out.truth("deleted", true);
+        if (version.is_value_omitted)
+          out.truth("value_omitted", true);
+        else
+          version.alive ? out.text_or_bytes("value", value.value) : out.truth("deleted", true);
         console::write(listing.next(out.append(version_fields(value.version))));
       } else {
         const bool is_timed = value.version > kTimelineBegins;
         console::print("{}\t{}\t{}\n", value.revision.value(),
                        is_timed ? time_text(value.version) : "-",
-                       version.alive ? console::listed_value(value.value) : "(deleted)");
+                       version.is_value_omitted ? "(a collection or large string of Redis)"
+                       : version.alive          ? console::listed_value(value.value)
+                                                : "(deleted)");
       }
     }
     listing.finish();

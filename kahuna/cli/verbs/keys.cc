@@ -111,7 +111,7 @@ class PutVerb final : public Verb {
                   "only when the key's revision is this (-1: never written)");
     syntax.option("--ttl", ttl_, "the key's time to live: 500ms, 30s, 10m, 2h, 7d");
     syntax.option("--lease", lease_, "the key expires with this lease ('kahuna lease grant')");
-    syntax.option("--keep-ttl", how_.keep_ttl, "keep the key's time to live");
+    syntax.option("--keep-ttl", how_.keep_ttl, "keep the key's time to live and its lease");
   }
   Result<> check() override {
     ASSIGN_OR_RETURN(how_.conditions.if_revision, read_if_revision(if_revision_));
@@ -185,13 +185,6 @@ class PutVerb final : public Verb {
   client::PutOptions how_;
 };
 
-void warn_of_header(std::string_view value) {
-  if (value.starts_with(partition::kTreeBegin))
-    console::print_error(
-        "kahuna: a value is only the header of a large string or collection of Redis; read it with "
-        "a Redis client or 'kahuna export'\n");
-}
-
 class GetVerb final : public Verb {
  public:
   void declare(Syntax& syntax) override {
@@ -231,7 +224,6 @@ class GetVerb final : public Verb {
     }
     const client::Found& found = **reply;
     const client::Value& value = found.value;
-    warn_of_header(value.value);
     if (connect.json) {
       Object out;
       out.truth("found", true).text_or_bytes("value", value.value);
@@ -254,7 +246,6 @@ class GetVerb final : public Verb {
         [&](auto& client, auto done) { client::get_many(client, keys, std::move(done)); },
         [](const std::optional<client::Value>& value) {
           if (!value) return Shown{std::nullopt, Object().truth("found", false), false};
-          warn_of_header(value->value);
           return Shown{value->value, Object()
                                          .truth("found", true)
                                          .text_or_bytes("value", value->value)

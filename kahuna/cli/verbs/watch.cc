@@ -73,16 +73,17 @@ class Watch final : public Verb {
 
  private:
   static void print(const Event& event, bool json) {
+    const bool has_value = event.what == Event::What::kPut && !event.is_value_omitted;
     if (json) {
       Object out;
       out.text("event", name_of(event.what)).text_or_bytes("key", event.key);
-      if (event.what == Event::What::kPut) out.text_or_bytes("value", event.value);
+      if (event.is_value_omitted) out.truth("value_omitted", true);
+      if (has_value) out.text_or_bytes("value", event.value);
       out.number("revision", event.revision.value()).append(version_fields(event.version));
       print_json(out.text("token", event.token));
     } else {
       console::print("{}\t{}{}{}\n", name_of(event.what), console::listed(event.key),
-                     event.what == Event::What::kPut ? "\t" : "",
-                     console::listed_value(event.value));
+                     has_value ? "\t" : "", console::listed_value(event.value));
     }
   }
   static void print_progress(const std::string& token, bool json) {

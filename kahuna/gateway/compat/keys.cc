@@ -85,6 +85,7 @@ Entry found(const Cluster& cluster, const Read& read, Response&& response, bool 
   Entry entry{.key = read.key, .type = Type::kDoesNotExist, .ephemeral = read.ephemeral};
   if (!response.ok()) entry.type = type_of(response.error, /*writes=*/false);
   entry.cause = response.error.reason;
+  if (!response.is_expired) entry.absent_revision = response.revision.value();
   if (!response.ok() || response.answer != Answer::kFound) return entry;
   entry.type = exists_only ? Type::kExists : Type::kGot;
   if (!exists_only) entry.value = std::move(response.value);

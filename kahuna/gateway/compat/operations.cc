@@ -194,6 +194,24 @@ class OperationTable final : public Operations,
     return entries;
   }
 
+  // A session's own lookups need the stored form of a Redis key, for example to delete the key.
+  static void refuse_stored_form(Entry& entry) {
+    if (!entry.value || !partition::is_stored_form(*entry.value)) return;
+    entry = {.key = entry.key,
+             .type = Type::kInvalidInput,
+             .ephemeral = entry.ephemeral,
+             .reason = wrong_type_error(entry.key).text,
+             .cause = Reason::kWrongType};
+  }
+  static Page only_values(Page page) {
+    for (Entry& entry : page.items) {
+      refuse_stored_form(entry);
+      if (entry.cause == Reason::kWrongType)
+        return {.type = entry.type, .cause = entry.cause, .reason = std::move(entry.reason)};
+    }
+    return page;
+  }
+
   Entry read_one(Suspend s, const Read& read, bool exists_only) {
     return read.within.session ? sessions_.read(s, read, exists_only)
                                : read_key(cluster_, s, read, exists_only);
@@ -240,8 +258,11 @@ class OperationTable final : public Operations,
                    [&](const Key& own) { return remove_all(s, {own})[0]; });
   }
   Entry get(Suspend s, const Read& read) override {
-    return perform(s, "get", on_key(s, kRead, read.key), read,
-                   [&](const Read& own) { return read_one(s, own, /*exists_only=*/false); });
+    return perform(s, "get", on_key(s, kRead, read.key), read, [&](const Read& own) {
+      Entry entry = read_one(s, own, /*exists_only=*/false);
+      if (!own.takes_stored_form) refuse_stored_form(entry);
+      return entry;
+    });
   }
   Entry exists(Suspend s, const Read& read) override {
     return perform(s, "exists", on_key(s, kRead, read.key), read,
@@ -257,7 +278,9 @@ class OperationTable final : public Operations,
   }
   std::vector<Entry> get_many(Suspend s, const std::vector<Read>& all) override {
     return perform_all(s, "get-many", kRead, all, [&](const auto& own) {
-      return read_keys(cluster_, s, own, /*exists_only=*/false);
+      std::vector<Entry> entries = read_keys(cluster_, s, own, /*exists_only=*/false);
+      for (Entry& entry : entries) refuse_stored_form(entry);
+      return entries;
     });
   }
   std::vector<Entry> exists_many(Suspend s, const std::vector<Read>& all) override {
@@ -268,19 +291,23 @@ class OperationTable final : public Operations,
 
   Page bucket(Suspend s, const Read& bucket) override {
     return perform(s, "bucket", on_bucket(s, kRead, bucket.key), bucket, [&](const Read& own) {
-      return own.within.session ? sessions_.bucket(s, own) : list_bucket(cluster_, s, own);
+      return only_values(own.within.session ? sessions_.bucket(s, own)
+                                            : list_bucket(cluster_, s, own));
     });
   }
   Page range(Suspend s, const Range& range) override {
     return perform(s, "range", on_bucket(s, kRead, range.bounds.prefix), range, [&](Range own) {
       // Without its slash the prefix also names a key, which lies outside of the bucket.
       if (caller_ && !caller_->has(kRead, own.bounds.prefix)) own.bounds.prefix += '/';
-      return own.within.session ? sessions_.range(s, own) : list_range(cluster_, s, own);
+      return only_values(own.within.session ? sessions_.range(s, own)
+                                            : list_range(cluster_, s, own));
     });
   }
   Page prefix(Suspend s, const Read& prefix) override {
-    return perform(s, "prefix", on_prefix(s, kRead, prefix.key),
-                   [&] { return list_prefix(cluster_, s, prefix); });
+    return perform(s, "prefix", on_prefix(s, kRead, prefix.key), [&] {
+      Page page = list_prefix(cluster_, s, prefix);
+      return prefix.takes_stored_form ? page : only_values(std::move(page));
+    });
   }
   ScriptReply run(Suspend s, const Script& script) override {
     ScriptReply reply = perform(s, "script", on_session(s), [&] {

@@ -121,6 +121,7 @@ struct Read {
   size_t limit = 0;  // of keys that prefix() returns; 0: all
   // With one, prefix() returns a single page and the cursor of the next. "": the first page.
   std::optional<std::string> cursor;
+  bool takes_stored_form = false;  // of Redis' collections and large strings
 };
 struct Entry {
   std::string key;
@@ -132,6 +133,8 @@ struct Entry {
   bool is_too_large = false;  // kInvalidInput, because all that was read together is too large
   std::string reason;         // kInvalidInput: the limit or quota that a write exceeds
   Reason cause = {};          // of a failure outside of sessions
+  // Of a read that finds no key: the revision for which a condition holds. None: the key has expired.
+  std::optional<int64_t> absent_revision = {};
 };
 struct Bounds {  // of keys that begin with "prefix/"
   std::string prefix;
@@ -153,6 +156,7 @@ struct Page {
   bool has_more = false;
   bool is_too_large = false;  // as in Entry
   Reason cause = {};          // likewise
+  std::string reason = {};    // of Reason::kWrongType
 };
 struct Script {
   std::optional<std::string> text;

@@ -19,7 +19,8 @@ bool conditions_hold(const Set& set, const Entry& found) {
   if ((set.flags & kIfAbsent) && exists) return false;
   if ((set.flags & kIfValue) && set.compare_value.value_or("") != found.value.value_or(""))
     return false;
-  return !(set.flags & kIfRevision) || set.compare_revision == found.revision;
+  return !(set.flags & kIfRevision) ||
+         set.compare_revision == (exists ? found.revision : found.absent_revision);
 }
 
 std::string bucket_in(const std::string& key) {
@@ -112,6 +113,7 @@ Result<Entry> Session::lookup(Suspend s, const Name& name) {
   if (!seen) return fail(std::move(seen.error()));
   Entry entry{.key = name.second, .type = Type::kDoesNotExist, .ephemeral = name.first};
   entry.revision = seen->value.revision.value();
+  if (!seen->is_expired) entry.absent_revision = entry.revision;
   if (!seen->exists) return entry;
   entry.type = Type::kGot;
   entry.value = std::move(seen->value.value);
@@ -212,6 +214,7 @@ Entry Session::remove(Suspend s, const Key& key) {
   reply.modified = cluster_.in_ms(0);
   Write write{.what = Write::What::kDelete, .shown = reply};
   write.shown.type = Type::kDoesNotExist;
+  write.shown.absent_revision = reply.revision;
   writes_.insert_or_assign(name, std::move(write));
   if (!key.ephemeral && anchor_.empty()) anchor_ = key.key;
   return reply;

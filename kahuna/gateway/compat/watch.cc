@@ -145,7 +145,7 @@ class Run {
                 .deletes = !is_put,
                 .revision = event.revision(),
                 .committed = moment_of(Timestamp(event.version()))};
-    if (is_put && !watch_.keys_only) frame.value = view_of(event.value());
+    if (is_put && !watch_.keys_only && !event.value_omitted()) frame.value = view_of(event.value());
     return frame;
   }
 

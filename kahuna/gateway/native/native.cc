@@ -74,7 +74,7 @@ class Responder final : public node::Responder {
     }
     const uint64_t slot = free_.back();
     free_.pop_back();
-    pending_[slot] = {request.id(), bytes, is_overdraft};
+    pending_[slot] = {request.id(), bytes, is_overdraft, forwards_};
     return slot;
   }
   void answer(uint64_t slot, node::Response&& response) override {
@@ -88,6 +88,8 @@ class Responder final : public node::Responder {
     }
     lock_waits_.on_answer(slot);
     if (caller && response.route) node::hide_boundaries(*caller, response.route->partition);
+    if (Result<> shown = node::check_values(response); !shown && !ended.takes_stored_form)
+      response = {.error = std::move(shown.error()), .route = std::move(response.route)};
     send(ended.client_id, response);
     if (connection_) end_if_answered();
   }
@@ -113,6 +115,7 @@ class Responder final : public node::Responder {
   const MemoryAccount* account() const override { return charge_.account().get(); }
   void on_request(uint64_t id, const node::Request& request) {
     lock_waits_.on_request(id, request);
+    pending_[id].takes_stored_form |= request.inspects;
     has_watched_ |= request.kind() == node::kWatchRequest;
     ++queued_;
   }
@@ -143,6 +146,7 @@ class Responder final : public node::Responder {
     uint64_t client_id = 0;
     size_t bytes = 0;
     bool is_overdraft = false;
+    bool takes_stored_form = false;  // another node does, and so do export and import
   };
 
   // A client whose other requests fill its account must still renew and release its locks.

@@ -31,6 +31,8 @@ class Listing {
         add(std::move(page));
       } else if (page.is_too_large && page_keys_ > 1) {
         page_keys_ /= 2;
+      } else if (page.cause == Reason::kWrongType && !has_begun_) {
+        return refuse(response_, 409, page.cause, page.reason);
       } else {
         return has_begun_ ? response_.abort() : refuse_type(response_, page.type, page.cause);
       }
@@ -92,7 +94,9 @@ void serve_listing(Suspend s, compat::Operations& operations, const KeysRequest&
     limit = *count;
   }
   Listing(s, operations, *request.response,
-          {.key = prefix->second, .ephemeral = request.query.contains("ephemeral")})
+          {.key = prefix->second,
+           .ephemeral = request.query.contains("ephemeral"),
+           .takes_stored_form = request.query.contains("stored_form")})
       .send(limit);
 }
 

@@ -30,8 +30,8 @@ Names parameters_for(const KeysRequest& request) {
   if (method == "DELETE") return {"ephemeral"};
   if (request.query.contains("watch"))
     return request.key.empty() ? Names{"watch", "prefix"} : Names{"watch"};
-  return request.key.empty() ? Names{"prefix", "limit", "ephemeral"}
-                             : Names{"revision", "ephemeral"};
+  return request.key.empty() ? Names{"prefix", "limit", "ephemeral", "stored_form"}
+                             : Names{"revision", "ephemeral", "stored_form"};
 }
 
 Result<> check_write_headers(const http::Head& head) {
@@ -48,8 +48,8 @@ Result<> check_parameters(KeysRequest& request) {
   const std::string& method = request.head.method;
   const bool writes = (method == "PUT" || method == "DELETE") && !request.key.empty();
   if (!writes && method != "GET" && method != "HEAD") return {};  // it gets a 405
-  RETURN_IF_ERROR(read_switch(request.query, "ephemeral"));
-  RETURN_IF_ERROR(read_switch(request.query, "watch"));
+  for (const char* name : {"ephemeral", "watch", "stored_form"})
+    RETURN_IF_ERROR(read_switch(request.query, name));
   const Names known = parameters_for(request);
   for (const auto& [name, value] : request.query) {
     // Libraries for browsers add "_" to get past caches.

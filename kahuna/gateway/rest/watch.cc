@@ -82,7 +82,10 @@ node::Response poll_events(Suspend s, node::FrontendApi& service, const std::str
 std::string text_of(const watch::Event& event, const std::string& token) {
   text::Object data;
   data.key(view_of(event.key()));
-  if (event.what() == watch::What::Put) data.bytes("value", std::string(view_of(event.value())));
+  if (event.value_omitted())
+    data.truth("value_omitted", true);
+  else if (event.what() == watch::What::Put)
+    data.bytes("value", std::string(view_of(event.value())));
   data.number("revision", event.revision());
   return std::string("event: ") +
          (event.what() == watch::What::Put      ? "put"

@@ -108,7 +108,7 @@ Output& describe(Output& entry, std::string_view key, const client::Value& value
                  uint64_t lease = 0);
 // Adds to the field `events`.
 void add_event(Output& out, client::Event::What what, std::string_view key,
-               const client::Value& value);
+               const client::Value& value, bool is_value_omitted);
 // The field `lease`.
 Result<uint64_t> lease_in(const Input& in);
 Outcome lease_ended(uint64_t lease);

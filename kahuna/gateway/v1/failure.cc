@@ -21,7 +21,7 @@ Code code_of(ErrorCode code) {
 }  // namespace
 
 Failure::Failure(Error error)
-    : code(code_of(error.code)),
+    : code(error.reason == Reason::kWrongType ? Code::kFailedPrecondition : code_of(error.code)),
       text(std::move(error.text)),
       reason(error.reason),
       is_id_too_old(error.code == ErrorCode::kTooOld) {

@@ -62,6 +62,7 @@ Outcome get_key(Call& call) {
   ASSIGN_OR_RETURN(options.revision, revision_in(call.in, "revision"));
   if (options.revision && options.at != kLatest)
     return refuse(Code::kInvalidArgument, "version and revision exclude each other");
+  call.client.settings.takes_stored_form = call.in.flag("stored_form");
   ASSIGN_OR_RETURN(const Found found, call.ask<Found>(client::read, key, options));
   if (found) add_entry(call.out, "entry", key, *found);
   return {};
@@ -160,6 +161,8 @@ Result<> add_values(Call& call, client::Listing& listing) {
         listing.next = items[i].key;
         return {};
       }
+      if (!values[i] && values[i].error().reason == Reason::kWrongType)
+        return fail(wrong_type_error(items[i].key));
       ASSIGN_OR_RETURN(const Found found, std::move(values[i]));
       if (found) add_entry(call.out, "entries", items[i].key, *found);
     }
@@ -171,6 +174,7 @@ Outcome list_keys(Call& call) {
   ASSIGN_OR_RETURN(const client::ListOptions options, list_options(call.in));
   ASSIGN_OR_RETURN(client::Listing listing,
                    call.ask<client::Listing>(client::list, call.in.bytes("prefix"), options));
+  call.client.settings.takes_stored_form = call.in.flag("stored_form");
   if (call.in.flag("keys_only"))
     for (const client::Listed& item : listing.items)
       add_entry(call.out, "entries", item.key,
@@ -192,7 +196,7 @@ Outcome key_history(Call& call) {
   for (const client::Version& version : versions) {
     if (call.is_full()) break;
     add_event(call.out, version.alive ? client::Event::What::kPut : client::Event::What::kDelete,
-              key, version.value);
+              key, version.value, version.is_value_omitted);
   }
   return {};
 }

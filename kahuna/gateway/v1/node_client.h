@@ -53,6 +53,7 @@ class NodeClient final : public client::Client {
     Timestamp age = {};
     // The client id of its writes. A leader knows the holder of a lock by it. 0: any.
     uint64_t lock_owner = 0;
+    bool takes_stored_form = false;  // of Redis' collections and large strings
   };
   NodeClient(Backend& backend, Settings its_settings);
 

@@ -59,9 +59,9 @@ Outcome watch_failed(Error error) {
 }
 
 void add_change(Call& call, client::Event& event) {
-  add_event(
-      call.out, event.what, event.key,
-      {.value = std::move(event.value), .revision = event.revision, .version = event.version});
+  add_event(call.out, event.what, event.key,
+            {.value = std::move(event.value), .revision = event.revision, .version = event.version},
+            event.is_value_omitted);
 }
 
 Outcome poll_keys(Call& call) {
@@ -104,9 +104,10 @@ Outcome watch_keys(Call& call) {
 }  // namespace
 
 void add_event(Output& out, client::Event::What what, std::string_view key,
-               const client::Value& value) {
+               const client::Value& value, bool is_value_omitted) {
   Output event = out.inner("events"), entry = event.inner("entry");
   event.number("type", int64_t(what) + 1).add("entry", describe(entry, key, value));
+  if (is_value_omitted) event.flag("value_omitted", true);
   out.add("events", event);
 }
 

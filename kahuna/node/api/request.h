@@ -7,10 +7,12 @@
 #include <string>
 
 #include "kahuna/node/api/meter.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/partition/state/state_machine.h"
 #include "kahuna/raft/types.h"
 #include "kahuna/txn/queued.h"
+#include "runtime/reason_texts.h"
 
 namespace kahuna::node {
 
@@ -142,6 +144,7 @@ struct Response {
   bool replayed = false;
   bool provisional = false;  // does not count once the request was sent again
   bool uncertain = false;    // of a read at a time (certain_versions.h)
+  bool is_expired = false;   // of a read that finds no key (partition/format/record.h)
   bool waited = false;       // the request has queued for other clients
   txn::Queued queued = txn::Queued::kNo;
   Timestamp age;  // of a transaction that has queued
@@ -164,6 +167,15 @@ inline size_t memory_of(const Response& response) {
     for (const partition::ScanItem& item : response.page->items)
       bytes += kItemBytes + item.key.size() + item.record.value.size();
   return 2 * bytes;
+}
+
+// For a response to a client: kWrongType if it has a stored form of Redis in place of a value.
+inline Result<> check_values(const Response& response) {
+  if (partition::is_stored_form(response.value)) return fail(wrong_type_error({}));
+  if (response.page)
+    for (const partition::ScanItem& item : response.page->items)
+      if (partition::is_stored_form(item.record.value)) return fail(wrong_type_error(item.key));
+  return {};
 }
 
 inline bool reads_a_page(partition::CommandKind kind) {

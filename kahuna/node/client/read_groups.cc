@@ -19,6 +19,7 @@ Response response_in_group(const txn::KeyRead& read, const Response& group) {
           .version = Timestamp(read.version()),
           .at = group.at,
           .uncertain = group.uncertain,
+          .is_expired = read.expired(),
           .value = text_of(read.value()),
           .body = text_of(read.details())};
 }

@@ -20,7 +20,8 @@ Result<txn::Reply> reply_of(Response&& response) {
                    .at = response.at,
                    .uncertain = response.uncertain,
                    .queued = response.queued,
-                   .age = response.age};
+                   .age = response.age,
+                   .is_expired = response.is_expired};
   if (!response.page) return reply;
   reply.page.cursor = std::move(response.page->cursor);
   for (partition::ScanItem& item : response.page->items)

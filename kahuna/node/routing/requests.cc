@@ -113,6 +113,7 @@ Timestamp newest_version(const Response& response) {
   }
   response.answer = answer.record || !response.body.empty() ? Answer::kFound : Answer::kNotFound;
   response.revision = answer.revision;
+  response.is_expired = answer.is_expired;
   if (answer.record) {
     response.revision = answer.record->revision;
     response.stamp = answer.record->stamp;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/node/auth/rights.h"
+#include "kahuna/partition/format/paged_strings.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/txn/due_keys.h"
@@ -84,7 +85,7 @@ ScriptStore::Seen ScriptStore::seen(const txn::Value& value, Duration ttl) const
 }
 
 ScriptStore::Seen ScriptStore::seen(const txn::Reply& reply) const {
-  if (!reply.done) return {.revision = reply.revision.value()};
+  if (!reply.done) return {.revision = reply.revision.value(), .is_expired = reply.is_expired};
   Duration ttl;
   if (const auto details = Body<keys::Details>::read(reply.body))
     ttl = Duration::millis(static_cast<int64_t>((*details)->ttl_ms()));
@@ -113,7 +114,8 @@ Result<ScriptStore::Seen> ScriptStore::read(bool ephemeral, const std::string& k
   if (!attempt) return read_outside(ephemeral, key, past);
   ASSIGN_OR_RETURN(const txn::Attempt::Seen found, attempt->look(s_, key));
   forget_earlier_reads();
-  if (!found.exists) return Seen{.revision = found.value.revision.value()};
+  if (!found.exists)
+    return Seen{.revision = found.value.revision.value(), .is_expired = found.is_expired};
   return seen(found.value, found.ttl);
 }
 
@@ -220,6 +222,10 @@ Result<> ScriptStore::check_key(const script::Command& command, const std::strin
   if (!world_.caller) return {};
   world_.caller->prepare(s_);
   return authorize(*world_.caller, command, key);
+}
+
+Result<> ScriptStore::check_value(std::string_view key, std::string_view value) {
+  return partition::check_value(key, value);
 }
 
 Result<int64_t> ScriptStore::next(const std::string& sequence) {

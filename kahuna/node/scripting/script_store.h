@@ -45,6 +45,7 @@ class ScriptStore final : public script::Store {
   Result<std::vector<Listed>> prefix(bool ephemeral, const std::string& prefix, const Past& past,
                                      size_t bytes) override;
   Result<> check_key(const script::Command& command, const std::string& key) override;
+  Result<> check_value(std::string_view key, std::string_view value) override;
   Result<int64_t> next(const std::string& sequence) override;
   Result<> require(const std::string& lock, int64_t token) override;
   Result<> sleep(int64_t ms) override;

@@ -182,7 +182,8 @@ class Scripts::Unit final : public TxnUnit {
         size += each.value.value.size();
         (next++)->second = each.exists
                                ? store.seen(each.value, each.ttl)
-                               : script::Store::Seen{.revision = each.value.revision.value()};
+                               : script::Store::Seen{.revision = each.value.revision.value(),
+                                                     .is_expired = each.is_expired};
       }
       if (size > kBytesMax) return kahuna::fail(ErrorCode::kTooLarge, "the batch reads too much");
     }

@@ -55,9 +55,12 @@ class EventJoin : public std::enable_shared_from_this<EventJoin> {
       std::vector<flatbuffers::Offset<watch::Event>> events;
       for (const watch::Event* each : *events_->events()) {
         const auto key = bytes_in(builder, view_of(each->key()));
-        const auto value = bytes_in(builder, values_[events.size()]);
+        const std::string_view joined = values_[events.size()];
+        const bool is_omitted = partition::is_stored_form(joined);
+        const auto value = bytes_in(builder, is_omitted ? "" : joined);
         events.push_back(watch::CreateEvent(builder, each->what(), key, value, each->revision(),
-                                            each->version(), each->partition(), each->index()));
+                                            each->version(), each->partition(), each->index(),
+                                            is_omitted));
       }
       std::vector<watch::Position> positions;
       for (const watch::Position* each : *events_->positions()) positions.push_back(*each);
@@ -77,7 +80,7 @@ class EventJoin : public std::enable_shared_from_this<EventJoin> {
 }  // namespace
 
 void join_events(Service& service, Response&& response, Callback<void(Response&&)> done) {
-  if (!response.body.contains(partition::kTreeBegin)) return done(std::move(response));
+  if (!response.body.contains(partition::kCollectionBegin)) return done(std::move(response));
   std::make_shared<EventJoin>(service, std::move(response.body), std::move(done))->read_next();
 }
 

@@ -6,8 +6,9 @@
 
 namespace kahuna::node {
 
-// `response` is that of a watch. A header stays if its revision is no longer kept. If a read fails
-// for another cause, the watch fails, and its client polls again.
+// `response` is that of a watch. The event of a collection has no value, and says so. That holds too
+// for a string that is too long, or whose revision is no longer kept. If a read fails for another
+// cause, the watch fails, and its client polls again.
 void join_events(Service& service, Response&& response, Callback<void(Response&&)> done);
 
 }  // namespace kahuna::node

@@ -232,9 +232,11 @@ void Watches::serve(Request&& request, Done done) {
     poll->round = wanted.id();
     return start_round(poll, position_map(wanted.parts()), wait);
   }
-  poll->done = [&service = service_, done = std::move(poll->done)](Response&& response) mutable {
-    join_events(service, std::move(response), std::move(done));
-  };
+  // The Redis frontend tells collections by their first bytes.
+  if (!poll->query.spans_databases())
+    poll->done = [&service = service_, done = std::move(poll->done)](Response&& response) mutable {
+      join_events(service, std::move(response), std::move(done));
+    };
   const bool resumes = poll->query.from || !poll->query.positions.empty();
   const Result<bool> foreign = resumes ? is_foreign(poll->query) : false;
   if (!foreign) return poll->done({.error = foreign.error()});

@@ -155,6 +155,7 @@ Response to_response(const wire::Response& r) {
   response.replayed = r.replayed();
   response.provisional = r.provisional();
   response.uncertain = r.uncertain();
+  response.is_expired = r.expired();
   response.waited = r.waited();
   response.queued = txn::Queued{r.queued()};
   response.age = Timestamp(r.age());
@@ -208,6 +209,7 @@ Response to_response(const wire::Response& r) {
   table.add(Field::VT_REPLAYED, r.replayed);
   table.add(Field::VT_PROVISIONAL, r.provisional);
   table.add(Field::VT_UNCERTAIN, r.uncertain);
+  table.add(Field::VT_EXPIRED, r.is_expired);
   table.add(Field::VT_WAITED, r.waited);
   table.add(Field::VT_QUEUED, static_cast<uint8_t>(r.queued));
   table.end();

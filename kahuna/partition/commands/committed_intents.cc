@@ -19,6 +19,7 @@ Result<std::optional<Answer>> resolved_key(StateMachine& state, std::string_view
     ASSIGN_OR_RETURN(const auto seen, state.seen(position_of(key), kLatest));
     answer.revision = seen.revision;
     answer.version = seen.version;
+    answer.is_expired = intent.deletes && seen.is_expired;
     if (intent.deletes) return answer;
   }
   const Revision revision = (stored ? stored->revision : answer.revision).next();

@@ -28,7 +28,9 @@ Result<std::optional<Answer>> read_key_of_group(StateMachine& state, const Query
 
 flatbuffers::Offset<txn::KeyRead> put_key_read(flatbuffers::FlatBufferBuilder& builder,
                                                uint32_t place, const Answer& answer) {
-  if (!answer.record) return txn::CreateKeyRead(builder, place, false, 0, answer.revision.value());
+  if (!answer.record)
+    return txn::CreateKeyRead(builder, place, false, 0, answer.revision.value(), 0, 0, 0,
+                              answer.is_expired);
   const Record& record = *answer.record;
   const auto value = bytes_in(builder, record.value);
   const auto details = bytes_in(builder, answer.body);

@@ -20,7 +20,8 @@ namespace {
 Result<bool> conditions_hold(const CommandView& command, const Head& head, Change& change) {
   if (command.if_exists && !head.alive) return false;
   if (command.if_absent && head.alive) return false;
-  if (command.if_revision && *command.if_revision != head.revision) return false;
+  if (command.if_revision && (*command.if_revision != head.revision || is_expired(head.fields)))
+    return false;
   // An empty comparand matches a missing key as well as an empty value.
   if (!command.if_value) return true;
   return has_text(change, command.key, head.alive ? head.value : "", *command.if_value);
@@ -51,6 +52,7 @@ Result<Reply> put(const CommandView& command, Change& change, const keys::Put* o
   const bool keeps_ttl = options && options->keep_ttl();
   if (keeps_ttl && has_expiring_fields(*found, change)) return refuse_expiring_fields(*found);
   if (keeps_ttl && found->alive) fields.deadline = found->fields.deadline;
+  if (keeps_ttl && change.level() >= kKeptLeaseLevel) fields.lease = found->fields.lease;
   if (options && options->lease() != 0) {
     if (is_attachment_void(change, options->lease(), options->place(),
                            Watermark(options->attached()))) {

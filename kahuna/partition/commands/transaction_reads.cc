@@ -57,6 +57,7 @@ Result<bool> read_newest(StateMachine& state, const Query& query, Answer& answer
   if (answer.record) return true;
   ASSIGN_OR_RETURN(const auto seen, state.seen(position_of(query.key), kLatest));
   answer.revision = seen.revision;
+  answer.is_expired = seen.is_expired;
   return true;
 }
 

@@ -192,6 +192,7 @@ Result<Revision> write(Change& change, const std::string& position, std::string_
   if (keeps == Keeps::kEnds)
     return change.put_copy(position, *found, patched(found->value, value), {});
   Fields fields = found->alive ? kept_fields(found->fields, keeps) : Fields();
+  if (keeps == Keeps::kDeadline && change.level() < kKeptLeaseLevel) fields.lease = 0;
   if (keeps != Keeps::kValue) fields.type = type_written(flushable, change);
   if (keeps == Keeps::kNewLease) fields.lease = lease;
   if (ttl_ms > 0) fields.deadline = deadline_of(ttl_ms, change);
@@ -246,6 +247,21 @@ Result<size_t> result_bytes(const List<txn::Step>* steps, Change& change) {
         change.level() < kJoinedStringsLevel ? found->value.size() : joined_bytes(found->value);
   }
   return bytes;
+}
+
+// Why a get of these steps can have no result. A step may get a key that an earlier one has written.
+Result<std::optional<Error>> find_wrong_type(const List<txn::Step>* steps, Change& change) {
+  if (change.level() < kWrongTypeLevel) return std::nullopt;
+  std::unordered_set<std::string_view> written;
+  for (const txn::Step* step : all(steps)) {
+    const std::string_view key = view_of(step->key());
+    if (Step::What(step->what()) != Step::What::kGet) written.insert(key);
+    if (written.contains(key)) continue;
+    ASSIGN_OR_RETURN(const Head* found, change.newest(position_of(key)));
+    if (joinable_string(found->value)) continue;
+    if (Result<> usable = check_value(key, found->value); !usable) return usable.error();
+  }
+  return std::nullopt;
 }
 
 // Whether `holds` is true of all positions of a commit, except its ranges.
@@ -429,7 +445,6 @@ Result<> resolve(Change& change, const std::string& position, const OperationId&
 Fields kept_fields(Fields found, Keeps keeps) {
   if (keeps == Keeps::kNothing || keeps == Keeps::kNewLease) return {};
   if (keeps == Keeps::kValue || keeps == Keeps::kLease) found.deadline = {};
-  if (keeps == Keeps::kDeadline) found.lease = 0;
   return found;
 }
 
@@ -569,6 +584,10 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
   const auto* steps = held ? transaction.then() : transaction.otherwise();
   ASSIGN_OR_RETURN(const size_t bytes, result_bytes(steps, change));
   if (bytes > kResultBytesMax) return refuse_for_good("it would read more than 4 MiB", change);
+  if (has_results(steps)) {
+    ASSIGN_OR_RETURN(std::optional<Error> wrong, find_wrong_type(steps, change));
+    if (wrong) return refuse_for_good(std::move(wrong->text), change);
+  }
   for (const txn::Write* its : all(transaction.writes())) {
     if (its->follows() && command.level >= kQueueLevel) change.keep_earlier_writes();
     RETURN_IF_ERROR(write(change, position_of(view_of(its->key())), view_of(its->value()),

@@ -90,8 +90,8 @@ class UsageRows {
 
   // The row of a key or page that may have earlier values. Null: the query does not count them.
   UsageRow* row_for_history(std::string_view position, const Head& head) {
-    const bool is_of_key = head.fields.type == 0 || head.fields.type == kFlushableType;
-    if (query_.lists_leases() || !is_of_key || (head.alive && head.revision.value() == 0))
+    if (query_.lists_leases() || !is_type_of_key(head.fields.type) ||
+        (head.alive && head.revision.value() == 0))
       return nullptr;
     const std::string whole = key_of(position);
     const std::string_view owner = owner_of_page(whole);

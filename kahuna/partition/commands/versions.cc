@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "kahuna/partition/commands/commands.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/state/list.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -30,6 +31,7 @@ Result<Answer> read_version(StateMachine& state, const Query& query) {
       ASSIGN_OR_RETURN(const auto seen, state.seen(position_of(query.key), query.at));
       newest.revision = seen.revision;
       newest.version = seen.version;
+      newest.is_expired = seen.is_expired;
     }
     return newest;
   }
@@ -55,10 +57,13 @@ Result<Answer> read_history(StateMachine& state, const Query& query) {
   Answer answer;
   answer.body = make_body([&](auto& builder) {
     std::vector<flatbuffers::Offset<keys::Version>> all;
-    for (const Version& version : versions)
-      all.push_back(keys::CreateVersion(builder, version.record.revision.value(),
-                                        query.shown(version.record.version).value(), version.alive,
-                                        present_bytes_in(builder, version.record.value)));
+    for (const Version& version : versions) {
+      const std::string_view value = version.record.value;
+      const bool is_omitted = is_stored_form(value);
+      all.push_back(keys::CreateVersion(
+          builder, version.record.revision.value(), query.shown(version.record.version).value(),
+          version.alive, present_bytes_in(builder, is_omitted ? "" : value), is_omitted));
+    }
     return keys::CreateVersions(builder, builder.CreateVector(all));
   });
   return answer;

@@ -18,6 +18,7 @@
 #include <string>
 #include <string_view>
 
+#include "kahuna/partition/format/record.h"
 #include "runtime/ids.h"
 
 namespace kahuna::partition {
@@ -32,12 +33,23 @@ inline constexpr size_t kHiddenPrefixBytesMax = 64;
 // Types of records (record.h): a key that a flush of its database deletes, and page 0.
 inline constexpr uint8_t kFlushableType = 5, kDroppedTreeType = 6;
 
+// Whether a record of that type is a key or a page, or the tombstone of one.
+constexpr bool is_type_of_key(uint8_t type) {
+  return type == 0 || type == kFlushableType || type == kExpiredType;
+}
+
 // The `events` (schemas/keys.fbs) of an eviction, and of import and undo. The Redis frontend defines all others.
 inline constexpr std::string_view kEvictedEvent = "\1", kRestoreEvent = "\x0b", kSetEvent = "\x0c";
 
 // The value of every collection begins so. No human-readable text does.
 inline constexpr std::string_view kCollectionBegin{"\xff\0kahuna ", 9};
 inline constexpr std::string_view kTreeBegin{"\xff\0kahuna tree 1\0", 16};
+
+// Whether the bytes are the stored form of a collection or of a paged string. They are no value for
+// a client: a copy of a tree's header, for example, has no pages.
+inline bool is_stored_form(std::string_view value) {
+  return value.starts_with(kCollectionBegin);
+}
 
 // Whether the name has one of the three forms above.
 bool is_hidden_name(std::string_view name);

@@ -1,6 +1,8 @@
 #include "kahuna/partition/format/paged_strings.h"
 
 #include "kahuna/partition/format/hidden_keys.h"
+#include "runtime/probe.h"
+#include "runtime/reason_texts.h"
 #include "runtime/varint.h"
 
 namespace kahuna::partition {
@@ -14,6 +16,12 @@ std::optional<PagedString> joinable_string(std::string_view value) {
       next_page - 1 > kJoinedPagesMax)
     return std::nullopt;
   return PagedString{tree_of(value).value_or(0), bytes, next_page - 1};
+}
+
+Result<> check_value(std::string_view key, std::string_view value) {
+  if (!is_stored_form(value)) return {};
+  SOMETIMES(read_meets_a_stored_form);
+  return fail(wrong_type_error(key));
 }
 
 }  // namespace kahuna::partition

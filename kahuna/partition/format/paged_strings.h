@@ -6,6 +6,8 @@
 #include <optional>
 #include <string_view>
 
+#include "runtime/error.h"
+
 namespace kahuna::partition {
 
 struct PagedString {
@@ -13,6 +15,9 @@ struct PagedString {
 };
 // None: it is another value, or a string that is too long for one value.
 std::optional<PagedString> joinable_string(std::string_view value);
+
+// Refuses a stored form (hidden_keys.h) with kWrongType.
+Result<> check_value(std::string_view key, std::string_view value);
 
 // The size of a value after a join.
 inline uint64_t joined_bytes(std::string_view value) {

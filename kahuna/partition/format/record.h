@@ -14,6 +14,13 @@ struct Fields {
   friend bool operator==(const Fields&, const Fields&) = default;
 };
 
+// The type of the tombstone of a key that has expired or was evicted, from kExpiryMarkLevel on. Such
+// a tombstone has the revision of the last value, so no condition on a revision may match it.
+inline constexpr uint8_t kExpiredType = 8;
+constexpr bool is_expired(const Fields& fields) {
+  return fields.type == kExpiredType;
+}
+
 // The write that created the key: its first, or the first after a deletion.
 struct Origin {
   Timestamp version;

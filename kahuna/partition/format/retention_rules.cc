@@ -77,7 +77,7 @@ const RetentionRule* RetentionRules::find(std::string_view position) const {
 
 const RetentionRule* RetentionRules::find(std::string_view position, const Fields& fields,
                                           std::string_view value) const {
-  if (fields.type != 0 && fields.type != kFlushableType) return nullptr;
+  if (!is_type_of_key(fields.type)) return nullptr;
   const RetentionRule* rule = find(position);
   const bool is_spared = rule && rule->spares_other_clients && !is_of_redis(fields, value) &&
                          owner_bytes_of_page(position) == 0;

@@ -39,7 +39,7 @@ struct Conditions {
   bool if_absent = false;  // NX: absent or deleted
   // CMP: bytes equal; present but empty also matches a missing key.
   std::optional<std::string> if_value;
-  std::optional<Revision> if_revision;  // CMPREV: includes a tombstone's revision and -1
+  std::optional<Revision> if_revision;  // CMPREV: includes a deletion's revision and -1
 };
 
 struct Command {

@@ -39,7 +39,8 @@ void DeadlineIndex::Changes::note(std::string_view position, LogTime saved, LogT
 
 LogTime DeadlineIndex::deadline_in(std::string_view position, const Fields& fields) const {
   if (set_ == DeadlineSet::kAll) return fields.deadline;
-  const bool is_held = fields.type != 0 && fields.deadline > kLeaseEnded;  // tombstones lack a type
+  const bool is_held =
+      fields.type != 0 && fields.deadline > kLeaseEnded;  // their tombstones have no type
   return is_held && is_lock_or_lease(position) ? fields.deadline : LogTime();
 }
 

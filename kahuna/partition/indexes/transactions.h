@@ -56,7 +56,7 @@ enum class Keeps : uint8_t {
   kValue = 2,   // only the expiry changes; an absent key stays absent
   kEnds = 3,    // of a page: the value is a patch (pages.h). An intent has the whole value
   // From kKeptFieldsLevel on:
-  kDeadline = 4,
+  kDeadline = 4,  // as kExpiry, but below kKeptLeaseLevel the key leaves its lease
   kLease = 5,
   // From kLeasedWritesLevel on. It keeps nothing, and the write names a lease. An older node would
   // ignore that field, but it refuses this number.

@@ -10,6 +10,7 @@
 #include "kahuna/partition/indexes/read_times.h"
 #include "kahuna/partition/indexes/scan.h"
 #include "kahuna/partition/state/change.h"
+#include "kahuna/partition/state/due_keys.h"
 #include "kahuna/partition/state/pages.h"
 #include "kahuna/partition/state/state.h"
 #include "runtime/probe.h"
@@ -146,6 +147,7 @@ class StateMachine::Applying final : public Change {
   }
   Revision remove(std::string_view at, const Head& found, bool expired) override {
     Head head{.revision = expired ? found.revision : found.revision.next()};
+    if (expired && has_time_to_live(found.fields)) head.fields.type = type_of_expired();
     // No client sees the revisions of a page, so only snapshots need its tombstone.
     constexpr uint64_t kPageForgottenMs = uint64_t{15} * 60 * 1000;
     uint64_t kept_ms = state_.limits.forget_after_ms;
@@ -158,9 +160,10 @@ class StateMachine::Applying final : public Change {
     // The tombstones of a whole day could take far more room than the cache.
     constexpr uint64_t kEvictedForgottenMs = uint64_t{15} * 60 * 1000;
     const uint64_t kept_ms = std::min(state_.limits.forget_after_ms, kEvictedForgottenMs);
-    write(at, found,
-          {.revision = found.revision,
-           .fields = {.deadline = LogTime(log_time().value() + kept_ms)}});
+    write(
+        at, found,
+        {.revision = found.revision,
+         .fields = {.deadline = LogTime(log_time().value() + kept_ms), .type = type_of_expired()}});
   }
   void note_read(std::string_view at) override { state_.prefix_sizes.on_read(at, version()); }
   void note_read_of_leader(KeyRead read) override {
@@ -189,6 +192,9 @@ class StateMachine::Applying final : public Change {
   // An ephemeral store keeps the level of its start, and has no other replica.
   bool counts_tombstones() const {
     return state_.level < kLiveRowsLevel && !state_.limits.forgotten_names;
+  }
+  uint8_t type_of_expired() const {
+    return state_.level >= kExpiryMarkLevel || is_ephemeral() ? kExpiredType : 0;
   }
   void note_garbage(std::string_view at, const Head& replaced) const {
     const auto rules = state_.limits.retention->get_if_any();

@@ -8,7 +8,7 @@
 namespace kahuna::partition {
 
 // Replaces the headers in the answer. An intent on a page blocks the whole query. A header stays if
-// its pages are no longer kept.
+// its pages are no longer kept, and the frontends then refuse it (node::check_values).
 Result<> join_strings(StateMachine& state, const Query& query, Answer& answer);
 
 // The bytes that `value` of that key stands for, in a command. None: it stands for itself. The call may

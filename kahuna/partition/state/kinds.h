@@ -100,8 +100,9 @@ struct Answer {
   std::optional<Reply> reply;  // of a command to an ephemeral store (node/ephemeral/ephemeral.h)
   std::unique_ptr<BlockedRead> blocked_read;  // if set, all other fields are empty
   Timestamp version;                          // of `read`: of the record, or of the key's deletion
-  bool uncertain = false;  // set by the leader (node/ordering/certain_versions.h)
-  Timestamp due_mark;      // set by the leader (txn/due_keys.h)
+  bool is_expired = false;  // of `read` and `txn-read`: `revision` is that of an expired key
+  bool uncertain = false;   // set by the leader (node/ordering/certain_versions.h)
+  Timestamp due_mark;       // set by the leader (txn/due_keys.h)
 };
 
 // Where a request names the user keys that it concerns.

@@ -72,7 +72,7 @@ struct Limits {
   uint64_t reply_kept_ms = kReplyKeptMs;
   size_t recent_records_max = size_t{2} << 20;
   size_t long_reply_bytes_max = size_t{512} << 20;  // of all together
-  size_t heads_max = 64 * 1024;  // recently used positions in memory; changes no answer
+  size_t heads_max = 64 * 1024;              // recently used positions in memory; changes no answer
   std::shared_ptr<HeadPool> head_pool = {};  // shared with others, in place of heads_max
   std::shared_ptr<ReadTimes> read_times = {};  // the node's; null: it offers no keys for eviction
   std::shared_ptr<SharedRetention> retention = {};  // the node's; null: no prefix has its own
@@ -80,7 +80,7 @@ struct Limits {
   size_t keyspace_step = 2048;
   // The scale of the derived indexes, such as the records in a chunk of counts; changes no answer.
   size_t index_step = 1024;
-  uint32_t revisions = 16;       // of each key, that outlast their retention; this replica's own
+  uint32_t revisions = 16;  // of each key, that outlast their retention; this replica's own
   // The last trace of a deleted key goes after so long, in log time: then its revisions begin anew. The
   // same on every replica.
   uint64_t forget_after_ms = uint64_t{24} * 60 * 60 * 1000;
@@ -195,7 +195,8 @@ class StateMachine {
 
   // The record of a key; nullopt when absent or deleted. kWrongPartition when out of range.
   Result<std::optional<Record>> get(std::string_view key, Timestamp at = kLatest);
-  Result<> get(std::string_view key, Timestamp at, std::optional<Record>& record);  // which is empty
+  Result<> get(std::string_view key, Timestamp at,
+               std::optional<Record>& record);  // which is empty
   // The value of a page, if its key has that revision and neither has an intent. Valid until the next call.
   Result<std::optional<std::string_view>> page(std::string_view name, Revision of_key);
   // Of what lies under no key's position, such as leases.
@@ -261,6 +262,7 @@ class StateMachine {
     Timestamp version;
     bool alive = false;
     uint64_t identity = 0;
+    bool is_expired = false;  // format/record.h
   };
   uint64_t identity(std::string_view key, const Record& record) const;
   Result<Seen> seen(const std::string& position, Timestamp at);

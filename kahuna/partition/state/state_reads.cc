@@ -161,7 +161,8 @@ Result<StateMachine::Seen> StateMachine::seen(const std::string& position, Times
 StateMachine::Seen StateMachine::State::seen(std::string_view position, const Head& head) const {
   return {head.revision, head.version, head.alive,
           head.alive ? identity_of(head.version, head.fields.deadline, merges.shifts.at(position))
-                     : identity_of_absent(head.revision)};
+                     : identity_of_absent(head.revision),
+          is_expired(head.fields)};
 }
 
 uint64_t StateMachine::identity(std::string_view key, const Record& record) const {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "runtime/reason_texts.h"
 #include "sim/workloads/workload.h"
 #include "sim/world/world.h"
 
@@ -275,7 +276,12 @@ void Caller::await_change(Suspend s, Exchange& exchange, Time deadline) {
 
 Result<Message> Caller::finish(Suspend s, const Call& call, Time deadline) {
   RETURN_IF_ERROR(await_end(s, call, deadline));
+  const bool may_be_refused = call.route.has_collections && *call.route.has_collections;
+  if (may_be_refused && call.exchange->status == 409) return fail(wrong_type_error({}));
   Result<Message> reply = read_reply(call);
+  // The routes of Kahuna for .NET name no cause.
+  if (may_be_refused && reply && reply->type() == kInvalidInput)
+    return fail(ErrorCode::kUnavailable, "refused");
   if (reply) return check_type(*call.method, *std::move(reply), call.began);
   note_failure(*call.exchange, reply.error().code, call.began);
   return reply;

@@ -30,6 +30,8 @@ struct Route {
   bool is_http2 = false;
   bool uses_batches = false;  // gRPC: the batch streams, where they carry the method
   bool uses_keys = false;     // REST: /v1/keys, where it has the method
+  // Whether the keys may be collections of Redis by now, which reads refuse. Null: they never are.
+  const bool* has_collections = nullptr;
 };
 
 // A request that was sent.

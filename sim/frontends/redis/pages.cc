@@ -8,15 +8,20 @@
 namespace kahuna::sim::redis {
 namespace {
 
-Result<std::optional<client::Value>> get_stored(Suspend s, Issuer& issuer, const std::string& key) {
+Result<std::optional<client::Value>> get_stored(Suspend s, client::Client& client,
+                                                const std::string& key) {
   return await<Result<std::optional<client::Value>>>(
-      s, [&](auto done) { issuer.client().get(key, Duration::seconds(2), std::move(done)); });
+      s, [&](auto done) { client.get(key, Duration::seconds(2), std::move(done)); });
 }
 
 }  // namespace
 
 std::optional<PageTree> read_tree(Suspend s, Issuer& issuer, const std::string& key) {
-  const auto found = get_stored(s, issuer, key);
+  client::Options options = issuer.client_options();
+  options.endpoints = issuer.client().known_nodes();
+  options.entity = issuer.state().clients++;
+  options.inspects = true;
+  const auto found = get_stored(s, *client::Client::create(issuer.host(), std::move(options)), key);
   if (!found) return std::nullopt;
   if (!*found || !partition::tree_of((*found)->value)) return PageTree();
   const Result<collections::Header> header = collections::read_header((*found)->value);
@@ -33,7 +38,8 @@ void check_dropped_pages(Suspend s, Caller& caller, const std::string& key, Page
   // The last pages go last, and a slow run has no time for all.
   for (uint64_t page = tree.pages; page-- > 0 && clock.now() < end;) {
     for (int pauses = 0;; ++pauses) {
-      const auto found = get_stored(s, caller.issuer, partition::page_key(key, tree.id, page));
+      const auto found =
+          get_stored(s, caller.issuer.client(), partition::page_key(key, tree.id, page));
       if (!found || !*found) break;
       if (pauses == kPausesMax)
         return caller.transcript().wrong_replies.push_back(

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 
+#include "runtime/reason.h"
 #include "sim/frontends/redis/checker.h"
 #include "sim/frontends/redis/databases.h"
 #include "sim/frontends/redis/draws.h"
@@ -181,14 +182,11 @@ void Sessions::read(Suspend s, const std::string& stored_key, Issuer::Done done)
     check_dropped_pages(s, caller_, stored_key, std::exchange(session.first_tree, {}));
   auto on_found = [this, number, key, &session, sent = now(),
                    done = std::move(done)](Result<std::optional<client::Value>> found) mutable {
-    if (!found) return issuer_.fail(number, found.error(), done);
-    // The workload's strings are printable, and the encoding of a collection is not.
-    const bool is_string = *found && std::ranges::all_of((*found)->value, [](char letter) {
-      return letter >= ' ' && letter <= '~';
-    });
+    const bool is_collection = !found && found.error().reason == Reason::kWrongType;
+    if (!found && !is_collection) return issuer_.fail(number, found.error(), done);
+    const bool is_string = found && *found;
     const Command command{is_string ? "GET" : "EXISTS", key};
-    const Value reply =
-        is_string ? Value::bulk((*found)->value) : Value::integer(found->has_value());
+    const Value reply = is_string ? Value::bulk((*found)->value) : Value::integer(is_collection);
     session.final_reads.push_back({number, {command}, {reply}, sent, now()});
     issuer_.end(number, Reply{.done = true}, done);
   };

@@ -320,14 +320,15 @@ test('puts keep a ttl or take a lease', () =>
     const check = (entries) =>
       same(
         entries.map(({ ttlMs, lease }) => lease ?? Math.round((ttlMs ?? 0) / 100_000)),
-        [6, 0, 3, lease.id],
+        [6, lease.id, 3, lease.id],
       );
     const checkReads = async (reader) => check(await Promise.all(keys.map((k) => reader.get(k))));
     await db.put('k/1', '', { ttlMs: 600_000 });
     await db.put('k/2', '', { lease });
     await db.transaction(async (txn) => {
       txn.put('k/3', '', { ttlMs: 300_000 });
-      for (const key of keys) txn.put(key, '', key === 'k/4' ? { lease } : { keepTtl: true });
+      txn.put('k/4', '', { lease });
+      for (const key of keys) txn.put(key, '', { keepTtl: true });
       await checkReads(txn);
       check(await txn.scan('k'));
     });

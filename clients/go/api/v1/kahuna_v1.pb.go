@@ -283,6 +283,9 @@ type GetRequest struct {
 	Version *int64 `protobuf:"varint,2,opt,name=version,proto3,oneof" json:"version,omitempty"`
 	// Reads this revision of the key.
 	Revision *int64 `protobuf:"varint,3,opt,name=revision,proto3,oneof" json:"revision,omitempty"`
+	// For tools that inspect a collection or a large string of Redis. They get its internal form, which may change
+	// with any release, and which is no copy of the key. Without this field such a key fails as wrong-type.
+	StoredForm bool `protobuf:"varint,4,opt,name=stored_form,json=storedForm,proto3" json:"stored_form,omitempty"`
 	// In place of key, for one that is not UTF-8.
 	RawKey []byte `protobuf:"bytes,13,opt,name=raw_key,json=rawKey,proto3,oneof" json:"raw_key,omitempty"`
 	// The key lives in memory, and is lost with its partition's leader.
@@ -340,6 +343,13 @@ func (x *GetRequest) GetRevision() int64 {
 		return *x.Revision
 	}
 	return 0
+}
+
+func (x *GetRequest) GetStoredForm() bool {
+	if x != nil {
+		return x.StoredForm
+	}
+	return false
 }
 
 func (x *GetRequest) GetRawKey() []byte {
@@ -416,7 +426,7 @@ type PutRequest struct {
 	Value []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
 	// The key expires so long after the write.
 	TtlMs *int64 `protobuf:"varint,3,opt,name=ttl_ms,json=ttlMs,proto3,oneof" json:"ttl_ms,omitempty"`
-	// The key keeps its present expiry.
+	// The key keeps its time to live and its lease.
 	KeepTtl bool `protobuf:"varint,4,opt,name=keep_ttl,json=keepTtl,proto3" json:"keep_ttl,omitempty"`
 	// The key is deleted when this lease ends. NOT_FOUND: it has ended.
 	Lease      *string `protobuf:"bytes,5,opt,name=lease,proto3,oneof" json:"lease,omitempty"`
@@ -985,8 +995,10 @@ type ListRequest struct {
 	// Leaves out values, times to live and leases.
 	KeysOnly bool `protobuf:"varint,4,opt,name=keys_only,json=keysOnly,proto3" json:"keys_only,omitempty"`
 	// Lists the keys as they were at this version.
-	Version       *int64 `protobuf:"varint,5,opt,name=version,proto3,oneof" json:"version,omitempty"`
-	Ephemeral     bool   `protobuf:"varint,14,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`
+	Version *int64 `protobuf:"varint,5,opt,name=version,proto3,oneof" json:"version,omitempty"`
+	// As in GetRequest.
+	StoredForm    bool `protobuf:"varint,6,opt,name=stored_form,json=storedForm,proto3" json:"stored_form,omitempty"`
+	Ephemeral     bool `protobuf:"varint,14,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1054,6 +1066,13 @@ func (x *ListRequest) GetVersion() int64 {
 		return *x.Version
 	}
 	return 0
+}
+
+func (x *ListRequest) GetStoredForm() bool {
+	if x != nil {
+		return x.StoredForm
+	}
+	return false
 }
 
 func (x *ListRequest) GetEphemeral() bool {
@@ -1264,9 +1283,11 @@ func (x *HistoryResponse) GetWatermark() int64 {
 }
 
 type Event struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Type          Event_Type             `protobuf:"varint,1,opt,name=type,proto3,enum=kahuna.v1.Event_Type" json:"type,omitempty"`
-	Entry         *Entry                 `protobuf:"bytes,2,opt,name=entry,proto3" json:"entry,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Type  Event_Type             `protobuf:"varint,1,opt,name=type,proto3,enum=kahuna.v1.Event_Type" json:"type,omitempty"`
+	Entry *Entry                 `protobuf:"bytes,2,opt,name=entry,proto3" json:"entry,omitempty"`
+	// The put wrote a collection or a large string of Redis, so the entry has no value.
+	ValueOmitted  bool `protobuf:"varint,3,opt,name=value_omitted,json=valueOmitted,proto3" json:"value_omitted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1313,6 +1334,13 @@ func (x *Event) GetEntry() *Entry {
 		return x.Entry
 	}
 	return nil
+}
+
+func (x *Event) GetValueOmitted() bool {
+	if x != nil {
+		return x.ValueOmitted
+	}
+	return false
 }
 
 type WatchRequest struct {
@@ -3569,7 +3597,7 @@ type PutStep struct {
 	Key   string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Value []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
 	TtlMs *int64                 `protobuf:"varint,3,opt,name=ttl_ms,json=ttlMs,proto3,oneof" json:"ttl_ms,omitempty"`
-	// The key keeps its present expiry. Only Transactions/Commit takes this field and the next.
+	// The key keeps its time to live and its lease. Only Transactions/Commit takes this field and the next.
 	KeepTtl bool `protobuf:"varint,4,opt,name=keep_ttl,json=keepTtl,proto3" json:"keep_ttl,omitempty"`
 	// The key is deleted when this lease ends.
 	Lease         *string `protobuf:"bytes,5,opt,name=lease,proto3,oneof" json:"lease,omitempty"`
@@ -5145,12 +5173,14 @@ const file_kahuna_v1_proto_rawDesc = "" +
 	"\a_ttl_msB\b\n" +
 	"\x06_leaseB\n" +
 	"\n" +
-	"\b_raw_key\"\xbf\x01\n" +
+	"\b_raw_key\"\xe0\x01\n" +
 	"\n" +
 	"GetRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1d\n" +
 	"\aversion\x18\x02 \x01(\x03H\x00R\aversion\x88\x01\x01\x12\x1f\n" +
-	"\brevision\x18\x03 \x01(\x03H\x01R\brevision\x88\x01\x01\x12\x1c\n" +
+	"\brevision\x18\x03 \x01(\x03H\x01R\brevision\x88\x01\x01\x12\x1f\n" +
+	"\vstored_form\x18\x04 \x01(\bR\n" +
+	"storedForm\x12\x1c\n" +
 	"\araw_key\x18\r \x01(\fH\x02R\x06rawKey\x88\x01\x01\x12\x1c\n" +
 	"\tephemeral\x18\x0e \x01(\bR\tephemeralB\n" +
 	"\n" +
@@ -5229,14 +5259,16 @@ const file_kahuna_v1_proto_rawDesc = "" +
 	"\x05value\x18\x01 \x01(\x03R\x05value\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x03R\aversion\x12\x1c\n" +
-	"\twatermark\x18\x0f \x01(\x03R\twatermark\"\xc0\x01\n" +
+	"\twatermark\x18\x0f \x01(\x03R\twatermark\"\xe1\x01\n" +
 	"\vListRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x03R\x05limit\x12\x1d\n" +
 	"\n" +
 	"page_token\x18\x03 \x01(\fR\tpageToken\x12\x1b\n" +
 	"\tkeys_only\x18\x04 \x01(\bR\bkeysOnly\x12\x1d\n" +
-	"\aversion\x18\x05 \x01(\x03H\x00R\aversion\x88\x01\x01\x12\x1c\n" +
+	"\aversion\x18\x05 \x01(\x03H\x00R\aversion\x88\x01\x01\x12\x1f\n" +
+	"\vstored_form\x18\x06 \x01(\bR\n" +
+	"storedForm\x12\x1c\n" +
 	"\tephemeral\x18\x0e \x01(\bR\tephemeralB\n" +
 	"\n" +
 	"\b_version\"\x9a\x01\n" +
@@ -5256,10 +5288,11 @@ const file_kahuna_v1_proto_rawDesc = "" +
 	"\b_raw_key\"Y\n" +
 	"\x0fHistoryResponse\x12(\n" +
 	"\x06events\x18\x01 \x03(\v2\x10.kahuna.v1.EventR\x06events\x12\x1c\n" +
-	"\twatermark\x18\x0f \x01(\x03R\twatermark\"\xa8\x01\n" +
+	"\twatermark\x18\x0f \x01(\x03R\twatermark\"\xcd\x01\n" +
 	"\x05Event\x12)\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x15.kahuna.v1.Event.TypeR\x04type\x12&\n" +
-	"\x05entry\x18\x02 \x01(\v2\x10.kahuna.v1.EntryR\x05entry\"L\n" +
+	"\x05entry\x18\x02 \x01(\v2\x10.kahuna.v1.EntryR\x05entry\x12#\n" +
+	"\rvalue_omitted\x18\x03 \x01(\bR\fvalueOmitted\"L\n" +
 	"\x04Type\x12\x14\n" +
 	"\x10TYPE_UNSPECIFIED\x10\x00\x12\f\n" +
 	"\bTYPE_PUT\x10\x01\x12\x0f\n" +

@@ -1,7 +1,7 @@
 """Listings of keys, which read all their pages from one snapshot, and the history of a key."""
 
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TypeVar
 
 from . import _schema
@@ -144,6 +144,8 @@ class Change:
     value: bytes | None
     revision: int
     version: int
+    value_omitted: bool = field(default=False, repr=False)
+    """The key was a collection or a large string of Redis, so `value` is empty."""
 
 
 class History(Pages[Change]):
@@ -157,4 +159,7 @@ class History(Pages[Change]):
         found = _schema.Versions.decode((await self._dispatcher.call(request)).body).versions
         self._from = found[-1].revision - 1 if found else -1
         self._has_ended |= self._from < 0
-        return [Change(v.value if v.alive else None, v.revision, v.version) for v in found]
+        return [
+            Change(v.value if v.alive else None, v.revision, v.version, v.value_omitted)
+            for v in found
+        ]

@@ -79,7 +79,6 @@ class Keeps(IntEnum):
 
     NOTHING = 0
     EXPIRY = 1
-    DEADLINE = 4
     NEW_LEASE = 6
 
 

@@ -28,6 +28,7 @@ REASONS = {
     21: "script-failed",
     22: "unknown-field",
     23: "locked",
+    24: "wrong-type",
 }
 
 
@@ -219,6 +220,7 @@ class Response(Table):
     queued: int = 0
     reason: int = 0
     waited: bool = False
+    expired: bool = False
     LAYOUT = (
         ("id", 0, "Q"),
         ("error", 1, "B"),
@@ -242,6 +244,7 @@ class Response(Table):
         ("queued", 19, "B"),
         ("reason", 20, "B"),
         ("waited", 21, "?"),
+        ("expired", 22, "?"),
     )
 
 
@@ -315,11 +318,13 @@ class Version(Table):
     version: int = 0
     alive: bool = False
     value: bytes = b""
+    value_omitted: bool = False
     LAYOUT = (
         ("revision", 0, "q"),
         ("version", 1, "Q"),
         ("alive", 2, "?"),
         ("value", 3, "bytes"),
+        ("value_omitted", 4, "?"),
     )
 
 
@@ -952,6 +957,7 @@ class Event(Table):
     version: int = 0
     partition: int = 0
     index: int = 0
+    value_omitted: bool = False
     LAYOUT = (
         ("what", 0, "B"),
         ("key", 1, "bytes"),
@@ -960,6 +966,7 @@ class Event(Table):
         ("version", 4, "Q"),
         ("partition", 5, "Q"),
         ("index", 6, "Q"),
+        ("value_omitted", 7, "?"),
     )
 
 

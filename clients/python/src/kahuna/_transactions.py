@@ -138,8 +138,8 @@ class Transaction:
         name = self._name(key)
         if not (own := self._writes.get(name)):
             return await self._stored(name)
-        stored = await self._stored(name) if own.keeps == Keeps.DEADLINE else None
-        return None if own.deletes else entry_after(own, stored.ttl if stored else None)
+        stored = await self._stored(name) if own.keeps == Keeps.EXPIRY else None
+        return None if own.deletes else entry_after(own, stored)
 
     async def scan(
         self, bucket: str, *, start: str = "", end: str = "", limit: int | None = None
@@ -476,7 +476,7 @@ class Transaction:
         for write in own:
             stored = found.pop(write.key, None)
             if not write.deletes and (not cursor or write.key <= cursor):
-                found[write.key] = entry_after(write, stored.ttl if stored else None)
+                found[write.key] = entry_after(write, stored)
         return [found[key] for key in sorted(found)[:limit]]
 
     async def _validate_reads(self) -> Restart | None:

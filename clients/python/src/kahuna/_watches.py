@@ -4,7 +4,7 @@ import math
 import re
 from collections import deque
 from collections.abc import Generator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from . import _schema
@@ -25,6 +25,8 @@ class Event(Entry):
 
     type: _EventType
     token: str
+    value_omitted: bool = field(default=False, repr=False, kw_only=True)
+    """The put wrote a collection or a large string of Redis, so `value` is empty."""
 
 
 def _parse_start(after: str | int | None) -> tuple[int, dict[int, int]]:
@@ -122,7 +124,15 @@ class Watch:
                 self._positions[each.partition] = each.index - (0 if ends else 1)
             key, kind = to_text(each.key), _TYPES[each.what]
             self._events.append(
-                Event(key, each.value, each.revision, kind, self._token(), version=each.version)
+                Event(
+                    key,
+                    each.value,
+                    each.revision,
+                    kind,
+                    self._token(),
+                    version=each.version,
+                    value_omitted=each.value_omitted,
+                )
             )
         self._positions.update(pair for pair in answer.positions if pair[1])
 

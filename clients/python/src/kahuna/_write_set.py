@@ -1,6 +1,7 @@
 """The writes of one attempt, which wait in the client until its commit."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from ._dispatcher import Call
 from ._errors import InvalidRequest
@@ -14,10 +15,12 @@ from ._values import Entry, check_expiry, make_entry, to_bytes, ttl_ms
 LEASED_KEYS_MAX = 1000  # a lease detaches a key that is not written within two seconds
 
 
-def entry_after(write: Write, stored_ttl: float | None) -> Entry:
+def entry_after(write: Write, stored: Entry | None) -> Entry:
     """The key as its own transaction reads it."""
-    left_ms = round((stored_ttl or 0) * 1000) if write.keeps == Keeps.DEADLINE else write.ttl_ms
-    return make_entry(write.key, write.value, -1, 0, left_ms, write.lease)
+    entry = make_entry(write.key, write.value, -1, 0, write.ttl_ms, write.lease)
+    if stored and write.keeps == Keeps.EXPIRY:
+        return replace(entry, ttl=stored.ttl, lease=stored.lease)
+    return entry
 
 
 class WriteSet(dict[bytes, Write]):
@@ -37,10 +40,10 @@ class WriteSet(dict[bytes, Write]):
             write.keeps, write.lease = Keeps.NEW_LEASE, int(key_of_lease(lease), 16)
             if not write.lease:
                 raise InvalidRequest(f"lease is {lease!r}; pass a Lease or its id")
-        elif keep_ttl and (earlier := self.get(key)) and earlier.keeps != Keeps.DEADLINE:
-            write.ttl_ms = earlier.ttl_ms
+        elif keep_ttl and (earlier := self.get(key)):
+            write.keeps, write.ttl_ms, write.lease = earlier.keeps, earlier.ttl_ms, earlier.lease
         elif keep_ttl:
-            write.keeps = Keeps.DEADLINE
+            write.keeps = Keeps.EXPIRY
         self[key] = write
 
     def delete(self, key: bytes) -> None:

@@ -33,14 +33,17 @@ function field(text: string, input: HTMLElement): HTMLElement {
 }
 
 async function history(key: string): Promise<HTMLElement> {
-  const { events = [] } = await call<{ events?: { type: string; entry: Entry }[] }>(
-    'Keys/History',
-    { rawKey: key, limit: kHistoryShown },
-  );
+  const { events = [] } = await call<{
+    events?: { type: string; entry: Entry; valueOmitted?: boolean }[];
+  }>('Keys/History', { rawKey: key, limit: kHistoryShown });
   return figures(
     ['Value', 'Written', 'Revision'],
-    events.map(({ type, entry }) => [
-      type === 'TYPE_PUT' ? stored(decoded(entry.value ?? '')).slice(0, 300) : '(deleted)',
+    events.map(({ type, entry, valueOmitted }) => [
+      valueOmitted
+        ? '(a collection or large string of Redis)'
+        : type === 'TYPE_PUT'
+          ? stored(decoded(entry.value ?? '')).slice(0, 300)
+          : '(deleted)',
       new Date(Number(BigInt(entry.version ?? 0) >> 16n)).toLocaleString(),
       entry.revision ?? '0',
     ]),
@@ -136,7 +139,7 @@ export async function openKey(
     make('h2', 'name', shown(name) + (database ? ` (database ${database})` : '')),
   ];
   try {
-    const { entry } = await call<{ entry?: Entry }>('Keys/Get', { rawKey: key });
+    const { entry } = await call<{ entry?: Entry }>('Keys/Get', { rawKey: key, storedForm: true });
     const facts = entry
       ? `Revision ${entry.revision ?? 0}; ${entry.ttlMs ? `expires in ${duration(Number(entry.ttlMs))}` : 'does not expire'}.`
       : 'The key has no value.';

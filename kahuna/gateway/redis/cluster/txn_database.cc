@@ -69,6 +69,7 @@ Result<> TxnDatabase::note_found(std::string_view key, txn::Attempt::Seen&& its,
             .flushable = its.flushable,
             .lacks_value = drops && size > 0});
   if (its.exists) found.seen = {.exists = true, .value = std::move(its.value.value), .ttl_ms = {}};
+  found.seen.has_lease = its.lease != 0;
   if (its.exists && its.ttl > Duration()) found.seen.ttl_ms = its.ttl.millis();
   if (its.exists &&
       (holds_keys_ || collections::needs_translation(found.seen.value, found.seen.ttl_ms)))
@@ -179,6 +180,7 @@ Result<Database::Seen> TxnDatabase::read(std::string_view key, bool needs_value)
   Seen seen =
       slot.value ? Seen{.exists = true, .value = *slot.value, .ttl_ms = {}} : slot.found->seen;
   seen.ttl_ms = slot.sets_expiry || !slot.found ? slot.ttl_ms : slot.found->seen.ttl_ms;
+  seen.has_lease = !slot.leaves_lease && slot.found && slot.found->seen.has_lease;
   RETURN_IF_ERROR(spend(collections::work_of_bytes(seen.value.size())));
   return seen;
 }
@@ -259,11 +261,6 @@ void TxnDatabase::replace(std::string_view key, std::string_view value) {
   // There is no expiry left to keep.
   if (std::exchange(slot.removes, false)) slot.sets_expiry = true;
   set_value(slot, value);
-}
-
-void TxnDatabase::put_keeping_ttl(std::string_view key, std::string_view value) {
-  replace(key, value);
-  slot_of(key).leaves_lease = true;
 }
 
 void TxnDatabase::expire(std::string_view key, std::optional<int64_t> ttl_ms) {
@@ -349,7 +346,6 @@ void TxnDatabase::write_value(std::string_view key, const Slot& slot) {
     return attempt_.put(key, *slot.value, duration_of(slot.ttl_ms));
   if (slot.sets_expiry)
     return attempt_.put_keeping_lease(key, *slot.value, duration_of(slot.ttl_ms));
-  if (leaves_lease) return attempt_.put_keeping_ttl(key, *slot.value);
   attempt_.replace(key, *slot.value);
 }
 

@@ -91,7 +91,6 @@ class TxnDatabase final : public Database {
   Result<> reserve(size_t bytes) override;
   void put(std::string_view key, std::string_view value, std::optional<int64_t> ttl_ms) override;
   void replace(std::string_view key, std::string_view value) override;
-  void put_keeping_ttl(std::string_view key, std::string_view value) override;
   void expire(std::string_view key, std::optional<int64_t> ttl_ms) override;
   void remove(std::string_view key) override;
   void notify(std::string_view key, std::string_view event) override {
@@ -252,9 +251,6 @@ class NumberedDatabase final : public Database {
   }
   void replace(std::string_view key, std::string_view value) override {
     all_.replace(name(key), value);
-  }
-  void put_keeping_ttl(std::string_view key, std::string_view value) override {
-    all_.put_keeping_ttl(name(key), value);
   }
   void expire(std::string_view key, std::optional<int64_t> ttl_ms) override {
     all_.expire(name(key), ttl_ms);

@@ -19,6 +19,7 @@ class Database : public collections::Storage {
     std::string value;
     std::optional<int64_t> ttl_ms;  // the time that is left; none: the key does not expire
     bool is_held = false;           // (partition/format/held_keys.h), also if it reads as absent
+    bool has_lease = false;
   };
 
   // Sees the earlier writes of this Database. Errors are the cluster's, and end the command.
@@ -31,12 +32,8 @@ class Database : public collections::Storage {
   virtual Result<> reserve(size_t /*bytes*/) { return {}; }
   // None: it does not expire.
   virtual void put(std::string_view key, std::string_view value, std::optional<int64_t> ttl_ms) = 0;
-  // Its expiry stays as it is.
+  // Its time to live and its lease stay as they are.
   virtual void replace(std::string_view key, std::string_view value) = 0;
-  // Likewise, but it frees the key from its lease, as put() does.
-  virtual void put_keeping_ttl(std::string_view key, std::string_view value) {
-    replace(key, value);
-  }
   // Its value stays as it is.
   virtual void expire(std::string_view key, std::optional<int64_t> ttl_ms) = 0;
   virtual void remove(std::string_view key) = 0;

@@ -15,19 +15,23 @@ struct Transfer {
   bool replaces = false, removes = false;
 };
 
-// False: the source is absent, or the destination exists and is not to be replaced.
-Result<bool> transfer(Database& db, const Transfer& how) {
+// Answers `done`, or 0 if the source is absent, or the destination exists and is not to be replaced.
+Result<Reply> transfer(Database& db, const Transfer& how, Reply done = Reply::integer(1)) {
   Database& all = db.all();
   const std::string from = partition::database_key(db.number(), how.key);
   const std::string to = partition::database_key(static_cast<int>(how.to_database), how.to_key);
   ASSIGN_OR_RETURN(const Database::Seen source, all.lookup(from));
   ASSIGN_OR_RETURN(const Database::Seen destination, all.lookup(to));
-  if (!source.exists || (destination.exists && !how.replaces)) return false;
-  if (from == to) return true;
+  if (!source.exists || (destination.exists && !how.replaces)) return Reply::integer(0);
+  if (from == to) return done;
+  if (source.has_lease)
+    return Reply::error(
+        "ERR the key belongs to a lease, and would never expire under another name; put the new "
+        "key under the lease");
   ASSIGN_OR_RETURN(const std::string value, collections::copy(all, from, source.value, to));
   all.put(to, value, source.ttl_ms);
   if (how.removes) all.remove(from);
-  return true;
+  return done;
 }
 
 Reply no_such_database() {
@@ -40,8 +44,7 @@ Result<Reply> transfer_to_another(Database& db, const Transfer& how) {
     return no_such_database();
   if (how.to_database == db.number() && how.key == how.to_key)
     return Reply::error("ERR source and destination objects are the same");
-  ASSIGN_OR_RETURN(const bool is_done, transfer(db, how));
-  return Reply::integer(is_done ? 1 : 0);
+  return transfer(db, how);
 }
 
 // The names that Redis has for a value of that type and size.
@@ -65,9 +68,8 @@ Result<Reply> rename(Args args, Database& db) {
   const bool replaces = is_keyword(args[0], "rename");
   ASSIGN_OR_RETURN(const Database::Seen source, db.lookup(args[1]));
   if (!source.exists) return Reply::error("ERR no such key");
-  ASSIGN_OR_RETURN(const bool is_done,
-                   transfer(db, {args[1], args[2], db.number(), replaces, /*removes=*/true}));
-  return replaces ? Reply::ok() : Reply::integer(is_done ? 1 : 0);
+  return transfer(db, {args[1], args[2], db.number(), replaces, /*removes=*/true},
+                  replaces ? Reply::ok() : Reply::integer(1));
 }
 
 Result<Reply> move(Args args, Database& db) {

@@ -109,7 +109,7 @@ void put_until(Database& db, std::string_view key, std::string_view value,
 
 void put_as(Database& db, std::string_view key, std::string_view value, const SetOptions& options,
             Now now) {
-  if (options.keeps_expiry) return db.put_keeping_ttl(key, StoredText(db, key, value));
+  if (options.keeps_expiry) return db.replace(key, StoredText(db, key, value));
   put_until(db, key, value,
             options.expiry ? std::optional(options.expiry->left(now)) : std::nullopt);
 }

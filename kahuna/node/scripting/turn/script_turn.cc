@@ -64,19 +64,21 @@ class TurnStore final : public script::Store {
     }
     ASSIGN_OR_RETURN(const auto record, state_.get(key));
     if (record && lies_in_pages(*record)) return too_long();
-    int64_t revision = -1;
+    partition::StateMachine::Seen gone;
     if (!record) {
-      ASSIGN_OR_RETURN(const auto gone, state_.seen(position, kLatest));
-      revision = gone.revision.value();
+      ASSIGN_OR_RETURN(gone, state_.seen(position, kLatest));
     }
     if (record && partition::is_due(record->fields, now_))
       overdue_.push_back({record->fields.deadline, position});
     if (records_reads_)
       readings_.push_back({.from = std::move(position),
                            .revision = record ? record->revision.value() : -1,
-                           .identity = record ? state_.identity(key, *record)
-                                              : partition::identity_of_absent(Revision(revision))});
-    return record ? seen(*record) : Seen{.revision = revision};
+                           .identity = record ? state_.identity(key, *record) : gone.identity});
+    if (record) return seen(*record);
+    return Seen{.revision = gone.revision.value(), .is_expired = gone.is_expired};
+  }
+  Result<> check_value(std::string_view key, std::string_view value) override {
+    return partition::check_value(key, value);
   }
   Result<std::vector<Listed>> bucket(bool, const std::string& bucket, const Past& past,
                                      size_t bytes) override {

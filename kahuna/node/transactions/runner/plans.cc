@@ -7,6 +7,7 @@
 #include "kahuna/node/ordering/shown_versions.h"
 #include "kahuna/node/transactions/txn_messages.h"
 #include "kahuna/node/transactions/uploads.h"
+#include "kahuna/partition/format/paged_strings.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/partition/state/steps.h"
@@ -312,6 +313,7 @@ class PlanUnit final : public TxnUnit {
       return kahuna::fail(ErrorCode::kInvalid, "a transaction writes each key once");
     }
     const partition::Head& head = keys.head(key);
+    RETURN_IF_ERROR(partition::check_value(key, head.value));
     return partition::result_of(head, head.fields.deadline.value(), own.contains(key));
   }
 
