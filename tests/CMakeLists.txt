@@ -105,6 +105,7 @@ kahuna_script_test(redis_random gateway/redis_random.py ${server} PACKAGES redis
 kahuna_script_test(redis_messages gateway/redis_messages.py ${server} PACKAGES redis-server ${redis})
 kahuna_script_test(redis_failures gateway/redis_failures.py ${server} ${redis})
 kahuna_script_test(redis_ports gateway/redis_ports.py ${server} ${redis})
+kahuna_script_test(shared_keys gateway/shared_keys.py ${server} COVERS kahuna/gateway kahuna/partition)
 kahuna_script_test(redis_clients redis_clients/run.py ${server} ${scratch}/redis-clients --quick LABELS gateway TIMEOUT 1800
                    PACKAGES redis-tools ${pip} npm default-jdk-headless maven ruby-sidekiq php-cli php-predis)
 

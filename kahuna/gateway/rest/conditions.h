@@ -1,4 +1,8 @@
-// The headers If-Match and If-None-Match (RFC 9110, 13.1). The ETag of a key is its revision.
+// The ETags of keys, and the headers If-Match and If-None-Match (RFC 9110, 13.1).
+//
+// An ETag is a key's revision and the hash of its value, such as "3-5f0c1e2d3a4b6978". The revision
+// alone would not do, since it repeats after a restore, and after a deleted key is forgotten. The ETag
+// of a deletion is "4-deleted". A condition may also name only a revision, such as "3".
 #pragma once
 
 #include <cstdint>
@@ -11,18 +15,28 @@
 
 namespace kahuna::gateway::rest {
 
-std::string etag_of(int64_t revision);
 // A number, in quotes or without.
 std::optional<int64_t> read_revision(std::string_view text);
 
+struct Etag {
+  static Etag of_value(int64_t revision, std::string_view value);
+  static Etag of_deletion(int64_t revision);
+  // With its quotes.
+  std::string text() const;
+  bool is_deletion() const;
+
+  int64_t revision = -1;
+  std::string content;  // empty: the tag of a condition, which names only the revision
+};
+
 // The value of one header.
 struct Etags {
-  bool is_any = false;             // *
-  std::vector<int64_t> revisions;  // without the tags that no key can have
+  bool is_any = false;     // *
+  std::vector<Etag> tags;  // without those that no key can have
   bool is_malformed = false;
 
-  // No revision: there is no such key.
-  bool matches(std::optional<int64_t> revision) const;
+  // No tag: the key has expired.
+  bool matches(const std::optional<Etag>& current) const;
 };
 
 struct Conditions {
@@ -30,12 +44,12 @@ struct Conditions {
 
   // If-Match compares strongly, so a weak tag in it matches nothing.
   static Conditions of(const http::Head& head);
-  // Conditions that hold for that state of the key, and for no other.
-  static Conditions exactly(std::optional<int64_t> revision);
+  // Simple conditions that hold until the next write of a key in that state.
+  static Conditions until_changed(const std::optional<Etag>& current);
 
   bool is_malformed() const;
-  bool hold(std::optional<int64_t> revision) const;
-  // A write can check them by itself: they have one revision in If-Match at most, and no other.
+  bool hold(const std::optional<Etag>& current) const;
+  // A write can check them by itself: they have one bare revision in If-Match at most, and no other.
   bool are_simple() const;
 };
 

@@ -19,20 +19,30 @@ using compat::Entry;
 using compat::Type;
 
 constexpr std::string_view kConditionForm =
-    "If-Match and If-None-Match must be * or ETags, such as \"3\"";
+    "If-Match and If-None-Match must be * or ETags, or revisions such as \"3\"";
 
-void precondition_failed(http::Response& response, const Entry& entry) {
-  const std::string text =
-      entry.revision < 0
-          ? "there is no such key"
-          : "the key is at revision " + std::to_string(entry.revision) + ", or was deleted there";
-  http::Headers headers;
-  if (entry.revision >= 0) headers.push_back({"etag", etag_of(entry.revision)});
-  refuse(response, 412, text, std::move(headers));
+// Of a read. None: the key has expired.
+std::optional<Etag> etag_of(const Entry& found) {
+  if (found.value) return Etag::of_value(found.revision, *found.value);
+  return found.absent_revision.transform(Etag::of_deletion);
+}
+
+http::Headers headers_of(const Etag& etag) {
+  return {{"etag", etag.text()}, {"x-kahuna-revision", std::to_string(etag.revision)}};
+}
+
+void precondition_failed(http::Response& response, const std::optional<Etag>& current) {
+  if (!current || current->revision < 0) return refuse(response, 412, "there is no such key");
+  refuse(response, 412,
+         (current->is_deletion() ? "the key was deleted at revision " : "the key is at revision ") +
+             std::to_string(current->revision),
+         headers_of(*current));
 }
 
 void get(Suspend s, compat::Operations& operations, const KeysRequest& request) {
-  compat::Read read{.key = request.key, .ephemeral = request.query.contains("ephemeral")};
+  compat::Read read{.key = request.key,
+                    .ephemeral = request.query.contains("ephemeral"),
+                    .takes_stored_form = request.query.contains("stored_form")};
   if (const auto revision = request.query.find("revision"); revision != request.query.end()) {
     const auto number = read_revision(revision->second);
     if (!number || *number < 0)
@@ -40,26 +50,30 @@ void get(Suspend s, compat::Operations& operations, const KeysRequest& request) 
     read.revision = *number;
   }
   const Entry entry = operations.get(s, read);
+  if (entry.cause == Reason::kWrongType)
+    return refuse(*request.response, 409, entry.cause, entry.reason);
   if (entry.type != Type::kGot) return refuse_type(*request.response, entry.type, entry.cause);
+  const Etag etag = Etag::of_value(entry.revision, *entry.value);
+  http::Headers headers = headers_of(etag);
   // A cache may otherwise serve the value for a time of its own choice (RFC 9111, 4.2.2).
-  http::Headers headers{{"etag", etag_of(entry.revision)}, {"cache-control", "no-cache"}};
+  headers.push_back({"cache-control", "no-cache"});
   if (entry.expires) headers.push_back({"x-kahuna-expires-ms", std::to_string(entry.expires.ms)});
   const Conditions conditions = Conditions::of(request.head);
   if (conditions.match && conditions.match->is_malformed)
     return refuse(*request.response, 400, kConditionForm);
-  if (conditions.match && !conditions.match->matches(entry.revision))
-    return precondition_failed(*request.response, entry);
-  if (!conditions.hold(entry.revision)) {
+  if (conditions.match && !conditions.match->matches(etag))
+    return precondition_failed(*request.response, etag);
+  if (!conditions.hold(etag)) {
     // No Content-Length: it would have to be that of the value (RFC 9110, 8.6).
     request.response->begin(304, std::move(headers));
     return request.response->end();
   }
   headers.push_back({"content-type", "application/octet-stream"});
-  request.response->respond(200, std::move(headers), entry.value.value_or(""));
+  request.response->respond(200, std::move(headers), *entry.value);
 }
 
-void respond_to_write(http::Response& response, const Entry& entry) {
-  if (entry.type == Type::kNotSet) return precondition_failed(response, entry);
+void respond_to_write(const KeysRequest& request, const Entry& entry) {
+  http::Response& response = *request.response;
   if (!entry.reason.empty() && entry.type == Type::kRetry)
     return refuse(response, 503, entry.cause, "nothing was changed: " + entry.reason,
                   {{"retry-after", "1"}});
@@ -67,28 +81,32 @@ void respond_to_write(http::Response& response, const Entry& entry) {
   if (entry.type != Type::kSet && entry.type != Type::kDeleted)
     return refuse_type(response, entry.type, entry.cause);
   respond(response, 200, text::Object().number("revision", entry.revision).json() + "\n",
-          {{"etag", etag_of(entry.revision)}});
+          headers_of(entry.type == Type::kSet ? Etag::of_value(entry.revision, request.body)
+                                              : Etag::of_deletion(entry.revision)));
 }
 
 // `write` takes simple conditions. Others are checked against a read, and the write then requires
-// the state that was read.
+// the state that was read. A 412 comes from a read too, since its ETag needs the value.
 void write_if(Suspend s, compat::Operations& operations, const KeysRequest& request,
               const std::invocable<const Conditions&> auto& write) {
   constexpr int kAttemptsMax = 8;
   const Conditions conditions = Conditions::of(request.head);
   if (conditions.is_malformed()) return refuse(*request.response, 400, kConditionForm);
-  if (conditions.are_simple()) return respond_to_write(*request.response, write(conditions));
   for (int attempt = 0; attempt < kAttemptsMax; ++attempt) {
-    Entry found =
-        operations.get(s, {.key = request.key, .ephemeral = request.query.contains("ephemeral")});
-    const bool exists = found.type == Type::kGot;
-    if (!exists && (found.type != Type::kDoesNotExist || request.head.method == "DELETE"))
-      return refuse_type(*request.response, found.type, found.cause);
-    if (!exists) found.revision = -1;
-    const auto revision = exists ? std::optional(found.revision) : std::nullopt;
-    if (!conditions.hold(revision)) return precondition_failed(*request.response, found);
-    const Entry entry = write(Conditions::exactly(revision));
-    if (entry.type != Type::kNotSet) return respond_to_write(*request.response, entry);
+    std::optional<Etag> current;
+    if (attempt > 0 || !conditions.are_simple()) {
+      const Entry found = operations.get(s, {.key = request.key,
+                                             .ephemeral = request.query.contains("ephemeral"),
+                                             .takes_stored_form = true});
+      if (found.type != Type::kGot &&
+          (found.type != Type::kDoesNotExist || request.head.method == "DELETE"))
+        return refuse_type(*request.response, found.type, found.cause);
+      current = etag_of(found);
+      if (!conditions.hold(current)) return precondition_failed(*request.response, current);
+    }
+    const Entry entry =
+        write(conditions.are_simple() ? conditions : Conditions::until_changed(current));
+    if (entry.type != Type::kNotSet) return respond_to_write(request, entry);
   }
   refuse(*request.response, 503, Reason::kConflict,
          "nothing was changed: others keep writing the key; try again", {{"retry-after", "1"}});
@@ -112,7 +130,8 @@ void put(Suspend s, compat::Operations& operations, const KeysRequest& request) 
   write_if(s, operations, request, [&](const Conditions& simple) {
     set.flags = simple.none_match ? compat::kIfAbsent : 0;
     if (simple.match) set.flags = simple.match->is_any ? compat::kIfExists : compat::kIfRevision;
-    if (simple.match && !simple.match->is_any) set.compare_revision = simple.match->revisions[0];
+    if (simple.match && !simple.match->is_any)
+      set.compare_revision = simple.match->tags[0].revision;
     return operations.set(s, set);
   });
 }
@@ -120,7 +139,7 @@ void put(Suspend s, compat::Operations& operations, const KeysRequest& request) 
 void remove(Suspend s, compat::Operations& operations, const KeysRequest& request) {
   write_if(s, operations, request, [&](const Conditions& simple) {
     compat::Key key{.key = request.key, .ephemeral = request.query.contains("ephemeral")};
-    if (simple.match && !simple.match->is_any) key.if_revision = simple.match->revisions[0];
+    if (simple.match && !simple.match->is_any) key.if_revision = simple.match->tags[0].revision;
     // No key with a value has this revision, so the response is 412 or 404.
     if (simple.none_match) key.if_revision = -1;
     return operations.remove(s, key);

@@ -18,6 +18,7 @@ std::string openapi(std::string_view more_paths, std::string_view more_schemas) 
         "parameters": [
           {"name": "prefix", "in": "query", "required": true, "schema": {"type": "string"}, "description": "the prefix of the keys"},
           {"name": "limit", "in": "query", "schema": {"type": "integer", "minimum": 1}, "description": "the maximum number of keys"},
+          {"name": "stored_form", "in": "query", "allowEmptyValue": true, "schema": {"type": "string"}, "description": "return the internal form of a Redis collection in place of 409"},
           {"name": "watch", "in": "query", "allowEmptyValue": true, "schema": {"type": "string"}, "description": "send events: put, delete and expire"},
           {"name": "ephemeral", "in": "query", "allowEmptyValue": true, "schema": {"type": "string"}, "description": "keys that live in memory"}
         ],
@@ -36,20 +37,22 @@ std::string openapi(std::string_view more_paths, std::string_view more_schemas) 
         "summary": "Reads a key, or shows its changes as server-sent events",
         "parameters": [
           {"name": "revision", "in": "query", "schema": {"type": "integer", "minimum": 0}},
+          {"name": "stored_form", "in": "query", "allowEmptyValue": true, "schema": {"type": "string"}, "description": "return the internal form of a Redis collection in place of 409"},
           {"name": "watch", "in": "query", "allowEmptyValue": true, "schema": {"type": "string"}},
-          {"name": "If-None-Match", "in": "header", "schema": {"type": "string"}, "description": "a revision that is known already"}
+          {"name": "If-None-Match", "in": "header", "schema": {"type": "string"}, "description": "an ETag that is known already"}
         ],
         "responses": {
-          "200": {"description": "the value", "headers": {"ETag": {"$ref": "#/components/headers/Revision"}}, "content": {"application/octet-stream": {}, "text/event-stream": {"schema": {"type": "string"}}}},
-          "304": {"description": "the key still has that revision"},
-          "404": {"$ref": "#/components/responses/Error"}
+          "200": {"description": "the value", "headers": {"ETag": {"$ref": "#/components/headers/ETag"}, "X-Kahuna-Revision": {"$ref": "#/components/headers/Revision"}}, "content": {"application/octet-stream": {}, "text/event-stream": {"schema": {"type": "string"}}}},
+          "304": {"description": "the key still has that ETag"},
+          "404": {"$ref": "#/components/responses/Error"},
+          "409": {"$ref": "#/components/responses/Error"}
         }
       },
       "put": {
         "summary": "Writes a key",
         "parameters": [
           {"name": "ttl", "in": "query", "schema": {"type": "string", "examples": ["30s", "500ms", "5m"]}, "description": "the key's time to live"},
-          {"name": "If-Match", "in": "header", "schema": {"type": "string"}, "description": "write only if the key has this revision, or exists (*)"},
+          {"name": "If-Match", "in": "header", "schema": {"type": "string"}, "description": "write only if the key has this ETag or revision, or exists (*)"},
           {"name": "If-None-Match", "in": "header", "schema": {"type": "string"}, "description": "write only if the key has none of these revisions, or does not exist (*)"}
         ],
         "requestBody": {"content": {"application/octet-stream": {}}},
@@ -62,7 +65,7 @@ std::string openapi(std::string_view more_paths, std::string_view more_schemas) 
       "delete": {
         "summary": "Deletes a key",
         "parameters": [
-          {"name": "If-Match", "in": "header", "schema": {"type": "string"}, "description": "delete only if the key has this revision"}
+          {"name": "If-Match", "in": "header", "schema": {"type": "string"}, "description": "delete only if the key has this ETag or revision"}
         ],
         "responses": {
           "200": {"$ref": "#/components/responses/Written"},
@@ -185,7 +188,7 @@ std::string openapi(std::string_view more_paths, std::string_view more_schemas) 
     }
   },
   "components": {
-    "headers": {"Revision": {"description": "the key's revision, in quotes", "schema": {"type": "string"}}},
+    "headers": {"ETag": {"description": "names the key's revision and value", "schema": {"type": "string"}}, "Revision": {"description": "the key's revision", "schema": {"type": "integer"}}},
     "schemas": {)json" +
          std::string(more_schemas) + R"json(,
       "Keys": {"type": "object", "properties": {"keys": {"type": "array", "items": {"type": "object", "properties": {"key": {"type": "string"}, "key_base64": {"type": "string", "contentEncoding": "base64", "description": "the exact key, if it is not UTF-8"}, "value": {"type": "string", "contentEncoding": "base64"}, "revision": {"type": "integer"}}}}}},
@@ -193,7 +196,7 @@ std::string openapi(std::string_view more_paths, std::string_view more_schemas) 
       "Error": {"type": "object", "properties": {"status": {"type": "integer"}, "error": {"type": "string"}, "reason": {"type": "string"}}}
     },
     "responses": {
-      "Written": {"description": "done, at this revision", "headers": {"ETag": {"$ref": "#/components/headers/Revision"}}, "content": {"application/json": {"schema": {"type": "object", "properties": {"revision": {"type": "integer"}}}}}},
+      "Written": {"description": "done, at this revision", "headers": {"ETag": {"$ref": "#/components/headers/ETag"}, "X-Kahuna-Revision": {"$ref": "#/components/headers/Revision"}}, "content": {"application/json": {"schema": {"type": "object", "properties": {"revision": {"type": "integer"}}}}}},
       "Error": {"description": "the error", "content": {"application/json": {"schema": {"$ref": "#/components/schemas/Error"}}}}
     }
   }

@@ -86,6 +86,18 @@ class BucketWithPast {
     test_.expect_equal(reply["revision"].number, std::ssize(values_[key]) - 1, "the revision");
   }
 
+  // A stale ETag has the key's revision and names another value, as one from before a restore does.
+  std::string etag_of(const std::string& key, bool is_current) {
+    Exchange read = test_.fetch({.method = "GET", .path = "/v1/keys/" + key});
+    if (read.status != 200) {
+      test_.abandon();
+      return "*";
+    }
+    char& last = read.etag[read.etag.size() - 2];
+    if (!is_current) last = last == '0' ? '1' : '0';
+    return read.etag;
+  }
+
   // A node checks a list of ETags by a read before its write.
   void write() {
     const std::string& key = draw_key();
@@ -93,11 +105,13 @@ class BucketWithPast {
     const bool holds = !test_.chance(3), wants_match = test_.chance(2);
     const size_t revision = values_[key].size() - (holds == wants_match ? 1 : 0);
     const std::string value = test_.chance(2) ? "" : draw_value();
-    const Exchange response = test_.fetch({.method = value.empty() ? "DELETE" : "PUT",
-                                           .path = "/v1/keys/" + key,
-                                           .headers = {{wants_match ? "if-match" : "if-none-match",
-                                                        fmt::format(R"("99", "{}")", revision)}},
-                                           .output = value});
+    const std::string tags = test_.chance(2) ? fmt::format(R"("99", "{}")", revision)
+                                             : etag_of(key, holds == wants_match);
+    const Exchange response =
+        test_.fetch({.method = value.empty() ? "DELETE" : "PUT",
+                     .path = "/v1/keys/" + key,
+                     .headers = {{wants_match ? "if-match" : "if-none-match", tags}},
+                     .output = value});
     if (response.status != 200 && response.status != 404 && response.status != 412) test_.abandon();
     test_.expect_equal(response.status, holds ? 200 : 412, "the status");
     if (holds) values_[key].push_back(value);

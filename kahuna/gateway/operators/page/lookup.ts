@@ -13,7 +13,7 @@ const finders: Record<string, (name: Uint8Array) => Promise<Found>> = {
   async keys(name) {
     const { keys } = await exactly<{
       keys: { key: string; key_base64?: string; value: string; revision: Whole }[];
-    }>(await fetch(`/v1/keys?prefix=${inAddress(name)}&limit=100`));
+    }>(await fetch(`/v1/keys?prefix=${inAddress(name)}&limit=100&stored_form`));
     if (keys.length === 0) return 'No key has this prefix.';
     const found = table(
       ['Key', 'Revision', 'Value'],
@@ -34,7 +34,7 @@ const finders: Record<string, (name: Uint8Array) => Promise<Found>> = {
   async key(name) {
     // A browser takes these names for steps in a path.
     if (['', '.', '..'].includes(shown(name))) return finders.keys(name);
-    const answer = await fetch(`/v1/keys/${inAddress(name)}`);
+    const answer = await fetch(`/v1/keys/${inAddress(name)}?stored_form`);
     if (answer.status === 404) return 'There is no such key.';
     if (!answer.ok) throw new Error(await answer.text());
     const expires = Number(answer.headers.get('x-kahuna-expires-ms') ?? 0);
@@ -42,7 +42,7 @@ const finders: Record<string, (name: Uint8Array) => Promise<Found>> = {
       ['Revision', 'Expires', 'Value'],
       [
         row(
-          cell((answer.headers.get('etag') ?? '').replace(/"/g, '')),
+          cell(answer.headers.get('x-kahuna-revision') ?? ''),
           cell(moment(expires)),
           cell(stored(new Uint8Array(await answer.arrayBuffer())), 'value'),
         ),
