@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "kahuna/text/line_ends.h"
 #include "runtime/bytes.h"
 
 namespace kahuna::text {
@@ -60,8 +61,7 @@ Result<> check_utf8(std::string_view text, size_t first_line) {
       at += bytes;
       continue;
     }
-    const size_t line =
-        first_line + static_cast<size_t>(std::ranges::count(text.substr(0, at), '\n'));
+    const size_t line = first_line + count_line_ends(text.substr(0, at));
     const std::string where = "line " + std::to_string(line);
     if (bytes == 0)
       return fail(ErrorCode::kInvalid,
@@ -210,7 +210,9 @@ std::optional<std::string> from_hex(std::string_view text) {
   return bytes;
 }
 
-Result<std::string> decode_text(std::string_view bytes, size_t first_line) {
+namespace {
+
+Result<std::string> to_utf8(std::string_view bytes, size_t first_line) {
   if (bytes.starts_with(kUtf32Little) || bytes.starts_with(kUtf32Big))
     return fail(ErrorCode::kInvalid, "the text is UTF-32; save it as UTF-8");
   std::string text;
@@ -219,9 +221,15 @@ Result<std::string> decode_text(std::string_view bytes, size_t first_line) {
   } else {
     text = bytes.substr(bytes.starts_with(kUtf8Mark) ? kUtf8Mark.size() : 0);
   }
-  text = with_plain_line_ends(std::move(text));
   RETURN_IF_ERROR(check_utf8(text, first_line));
   return text;
+}
+
+}  // namespace
+
+Result<std::string> decode_text(std::string_view bytes, size_t first_line) {
+  ASSIGN_OR_RETURN(std::string text, to_utf8(bytes, first_line));
+  return with_plain_line_ends(std::move(text));
 }
 
 Result<std::string> TextDecoder::decode(std::string_view bytes, bool is_last) {
@@ -244,8 +252,8 @@ Result<std::string> TextDecoder::decode(std::string_view bytes, bool is_last) {
   for (size_t steps = is_wide ? 1 : 3; !is_last && steps > 0 && continues(end); --steps)
     end -= width;
   if (!is_last && unit(end) == '\n' && unit(end - width) == '\r') end -= width;
-  ASSIGN_OR_RETURN(std::string text, decode_text(std::string_view(pending_).substr(0, end), line_));
-  line_ += static_cast<size_t>(std::ranges::count(text, '\n'));
+  ASSIGN_OR_RETURN(std::string text, to_utf8(std::string_view(pending_).substr(0, end), line_));
+  line_ += count_line_ends(text);
   // The mark makes the rest a text of the same encoding.
   pending_.replace(0, end, is_wide ? std::string(pending_, 0, 2) : std::string(kUtf8Mark));
   return text;

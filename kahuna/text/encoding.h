@@ -44,7 +44,8 @@ std::optional<std::string> from_hex(std::string_view text);
 // UTF-16 with one, CRLF and CR. Otherwise kInvalid names the line or the encoding, and a remedy.
 Result<std::string> decode_text(std::string_view bytes, size_t first_line = 1);
 
-// decode_text() for a file that comes in pieces of any size.
+// decode_text() for a file that comes in pieces of any size. It keeps the line ends as they are, and
+// never returns a CR without the LF that follows it.
 class TextDecoder {
  public:
   Result<std::string> decode(std::string_view bytes, bool is_last);

@@ -178,11 +178,12 @@ TEST(TextDecoder, GivesTheSameTextForPiecesOfAnySize) {
       std::string all;
       for (size_t at = 0; at < file.size(); at += size)
         all += decoder.decode(file.substr(at, size), at + size >= file.size()).value();
-      EXPECT_EQ(all, text::decode_text(file).value()) << size;
+      EXPECT_EQ(all, text::TextDecoder().decode(file, true).value()) << size;
     }
   }
+  EXPECT_EQ(text::TextDecoder().decode(lines, true), lines);
   text::TextDecoder decoder;
-  ASSERT_TRUE(decoder.decode("one\ntwo\nthree\nf", false));
+  ASSERT_TRUE(decoder.decode("one\r\ntwo\rthree\nf", false));
   EXPECT_TRUE(decoder.decode("our\xff", true).error().text.starts_with("line 4 "));
 }
 

@@ -102,7 +102,9 @@ class OneNode(unittest.TestCase):
             self.cluster.json("import", "-", "--nx", input=rows + "z," + "x" * 5_000_000),
             {"written": 1, "skipped": 20_000},
         )
-        self.assertEqual(self.cluster.run("get", "k/19999").stdout, "é" * 300 + "\n19999\n")
+        self.assertEqual(json.loads(self.cluster.run("export", "k/19999").stdout)["value"], "é" * 300 + "\r\n19999")
+        noted = self.cluster.run("import", "-", input="key,value,Note\nk/x,v,new\n")
+        self.assertIn('ignores the field "Note"', noted.stderr)
 
     def test_a_duplicate_is_found_among_more_keys_than_memory_holds(self) -> None:
         rows = "key,value\n" + "".join(f"{number},v\n" for number in range(600_000)) + "0,v\n"

@@ -14,6 +14,8 @@
 #include "kahuna/keyspace/messages.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/state/state_machine.h"
+#include "kahuna/text/line_ends.h"
+#include "kahuna/text/typed.h"
 
 namespace kahuna::cli {
 namespace {
@@ -83,6 +85,9 @@ Result<KeyEntry> entry_of(NamedFields fields, const Json& object, bool for_keysp
                                : partition::validate_key(entry.key));
   if (!for_keyspace && entry.value.size() > collections::kStringBytesMax)
     return bad_entry("the value exceeds 16 MiB");
+  // An import that ignored the number would mix the databases.
+  if (fields.contains("db") && text::read_integer(fields["db"], 1, partition::kDatabases - 1))
+    return bad_entry("call the field of Redis' database 'redis_db', or remove it");
   if (fields.contains("ttl"))
     return bad_entry(
         "a field such as 'ttl' or 'expires' has no unit; call it 'ttl_ms' and give milliseconds, "
@@ -106,12 +111,13 @@ std::string known_name(std::string_view written, bool for_keyspace) {
   for (char& c : name) c = c == ' ' || c == '-' ? '_' : static_cast<char>(std::tolower(uint8_t(c)));
   if (name == "lease" && for_keyspace) return name;
   if (name == "ttlms") return "ttl_ms";
+  if (name == "db" || name == "database") return "db";
   for (const char* known : {"key", "value", "key_base64", "value_base64", "ttl_ms", "encoding",
                             "redis_db", "redis_type"})
     if (name == known) return name;
   // An import that ignored one of these would write keys that never expire.
-  for (const char* expiry : {"ttl", "tll", "expir", "time_to_live"})
-    if (name.starts_with(expiry)) return "ttl";
+  for (const char* expiry : {"_ttl", "_pttl", "_tll", "_expir", "_pexpir", "_time_to_live"})
+    if (('_' + name).contains(expiry)) return "ttl";
   return "";
 }
 
@@ -124,7 +130,7 @@ class EntryParser::Reader {
     rest_ = text;
     line_ = line;
     is_in_quotes_ = false;
-    const size_t first = text.find_first_not_of(" \t\n");
+    const size_t first = text.find_first_not_of(" \t\r\n");
     if (first != std::string_view::npos && !std::exchange(has_format_, true))
       is_json_ = text[first] == '{' || text[first] == '[';
   }
@@ -133,11 +139,12 @@ class EntryParser::Reader {
   bool is_for_keyspace() const { return for_keyspace_; }
   bool has_more() const { return !rest_.empty(); }
   size_t line() const { return line_; }
+  const std::set<std::string>& ignored() const { return ignored_; }
   // No fields: the line is empty or a header.
   Result<NamedFields> next() {
     if (is_json_) {
-      const std::string_view text = take(rest_.find('\n'));
-      take(1);
+      const std::string_view text = take(bytes_of_line());
+      take_delimiter();
       return fields_of(console::trimmed(text));
     }
     ASSIGN_OR_RETURN(NamedFields row, next_row());
@@ -151,9 +158,25 @@ class EntryParser::Reader {
  private:
   std::string_view take(size_t bytes) {
     const std::string_view taken = rest_.substr(0, bytes);
-    line_ += static_cast<size_t>(std::ranges::count(taken, '\n'));
+    line_ += text::count_line_ends(taken);
     rest_.remove_prefix(taken.size());
     return taken;
+  }
+  size_t bytes_of_line() const {
+    return std::ranges::find_if(rest_, [](char c) { return c == '\n' || c == '\r'; }) -
+           rest_.begin();
+  }
+  std::string_view take_delimiter() { return take(rest_.starts_with("\r\n") ? 2 : 1); }
+
+  // Empty: the field does not concern an import.
+  std::string name_of_field(std::string_view written) {
+    constexpr size_t kIgnoredMax = 100, kNameBytesMax = 100;
+    std::string name = known_name(written, for_keyspace_);
+    written = console::trimmed(written).substr(0, kNameBytesMax);
+    const bool is_used =
+        (!name.empty() && name != "db") || written == "elements" || written == "elements_base64";
+    if (!is_used && !written.empty() && ignored_.size() < kIgnoredMax) ignored_.emplace(written);
+    return name;
   }
 
   Result<NamedFields> fields_of(std::string_view text) {
@@ -164,7 +187,7 @@ class EntryParser::Reader {
       return bad_entry((object ? "" : object.error().text + "; ") +
                        "each line must be one JSON object, as 'jq -c' prints it");
     for (size_t i = 0; i < object->names.size(); ++i) {
-      const std::string name = known_name(object->names[i], for_keyspace_);
+      const std::string name = name_of_field(object->names[i]);
       Json& item = object->items[i];
       if (name.empty() || item.kind == Json::Kind::kNull) continue;
       if (item.kind == Json::Kind::kArray || item.kind == Json::Kind::kObject)
@@ -178,7 +201,7 @@ class EntryParser::Reader {
   }
 
   Result<std::string> next_cell() {
-    const std::string ends{separator_, '\n'};
+    const std::string ends{separator_, '\r', '\n'};
     if (!rest_.starts_with('"')) return std::string(take(rest_.find_first_of(ends)));
     std::string cell;
     while (rest_.starts_with('"')) {
@@ -195,13 +218,13 @@ class EntryParser::Reader {
 
   Result<NamedFields> next_row() {
     if (columns_.empty()) {
-      const size_t found = rest_.find_first_of(",;\t|\n");
-      if (found != std::string_view::npos && rest_[found] != '\n') separator_ = rest_[found];
+      const size_t found = rest_.find_first_of(",;\t|\r\n");
+      if (found < bytes_of_line()) separator_ = rest_[found];
     }
     std::vector<std::string> cells;
     do {
       ASSIGN_OR_RETURN(cells.emplace_back(), next_cell());
-    } while (take(1).starts_with(separator_));
+    } while (take_delimiter().starts_with(separator_));
     NamedFields fields;
     if (std::ranges::all_of(cells, [](const auto& cell) { return console::trimmed(cell).empty(); }))
       return fields;
@@ -222,7 +245,7 @@ class EntryParser::Reader {
       return std::ranges::count(columns_, name) > 0;
     };
     for (const std::string& cell : cells) {
-      const std::string name = known_name(cell, for_keyspace_);
+      const std::string name = name_of_field(cell);
       if (!name.empty() && has(name)) return bad_entry("the column '" + name + "' stands twice");
       if (!name.empty() && console::trimmed(cell) != cell)
         return bad_entry("the header has blanks around '" + name +
@@ -240,6 +263,7 @@ class EntryParser::Reader {
   bool has_format_ = false, is_json_ = false, is_in_quotes_ = false;
   char separator_ = ',';
   std::vector<std::string> columns_;
+  std::set<std::string> ignored_;
   Json object_;
 };
 
@@ -303,6 +327,10 @@ EntryParser::~EntryParser() = default;
 
 size_t EntryParser::line() const {
   return reader_->line();
+}
+
+const std::set<std::string>& EntryParser::ignored() const {
+  return reader_->ignored();
 }
 
 Result<size_t> EntryParser::parse(std::string_view lines, bool is_last,

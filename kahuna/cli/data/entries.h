@@ -2,6 +2,7 @@
 #pragma once
 
 #include <memory>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -31,7 +32,7 @@ std::string csv_line(const KeyEntry& entry);
 std::string json_line(const KeyEntry& entry);
 
 // Reads either format from decoded text (text/encoding.h), a piece at a time. The keys are within the
-// cluster's limits.
+// cluster's limits. A quoted cell keeps its line ends.
 class EntryParser {
  public:
   explicit EntryParser(bool for_keyspace);
@@ -41,6 +42,8 @@ class EntryParser {
   // has used: all, unless a quoted cell goes on in the next piece. kInvalid names the line.
   Result<size_t> parse(std::string_view lines, bool is_last, std::vector<KeyEntry>& entries);
   size_t line() const;  // the next one
+  // The names of the columns and fields so far that do not concern an import; 100 at most.
+  const std::set<std::string>& ignored() const;
 
  private:
   class Reader;

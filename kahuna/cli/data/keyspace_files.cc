@@ -95,9 +95,9 @@ void warn_of_keyspaces(KeyspaceClient& client) {
 }
 
 Result<int64_t> take_revision_line(std::string& text) {
-  const size_t start = std::min(text.find_first_not_of(" \t\n"), text.size());
+  const size_t start = std::min(text.find_first_not_of(" \t\r\n"), text.size());
   const std::string_view line =
-      std::string_view(text).substr(start, text.find('\n', start) - start);
+      std::string_view(text).substr(start, text.find_first_of("\r\n", start) - start);
   const Result<Json> head = parse_json(line);
   if (!head || head->names.size() != 2 || (*head)["keyspace"].text.empty() ||
       (*head)["revision"].text.empty())

@@ -16,7 +16,7 @@ class EntryFile {
   EntryFile(const ImportFile& file, bool for_keyspace)
       : file_(file), for_keyspace_(for_keyspace), parser_(for_keyspace) {}
 
-  Result<int64_t> read(const EachEntries& each) {
+  Result<EntryFileHead> read(const EachEntries& each) {
     RETURN_IF_ERROR(read_piece(kTextPieceBytes));
     ASSIGN_OR_RETURN(const int64_t revision, take_revision_line(text_));
     if (revision != 0 && !for_keyspace_)
@@ -24,12 +24,12 @@ class EntryFile {
                   "the file holds a keyspace; name its target with --keyspace");
     for (;;) {
       std::vector<KeyEntry> entries;
-      const size_t lines = is_last_ ? text_.size() : text_.rfind('\n') + 1;
+      const size_t lines = is_last_ ? text_.size() : text_.find_last_of("\r\n") + 1;
       ASSIGN_OR_RETURN(const size_t used,
                        parser_.parse(std::string_view(text_).substr(0, lines), is_last_, entries));
       text_.erase(0, used);
       if (!entries.empty() || is_last_) RETURN_IF_ERROR(each(entries));
-      if (is_last_) return revision;
+      if (is_last_) return EntryFileHead{revision, parser_.ignored()};
       if (text_.size() >= kTextPieceBytes) RETURN_IF_ERROR(check_length(used < lines));
       // A long entry doubles the piece, so that it is parsed only a few times.
       RETURN_IF_ERROR(read_piece(std::max(kTextPieceBytes, text_.size())));
@@ -74,8 +74,8 @@ class EntryFile {
 
 }  // namespace
 
-Result<int64_t> read_entry_file(const ImportFile& file, bool for_keyspace,
-                                const EachEntries& each) {
+Result<EntryFileHead> read_entry_file(const ImportFile& file, bool for_keyspace,
+                                      const EachEntries& each) {
   return EntryFile(file, for_keyspace).read(each);
 }
 

@@ -10,8 +10,13 @@ namespace kahuna::cli {
 
 using EachEntries = std::function<Result<>(std::span<const KeyEntry>)>;
 
-// Calls `each` at least once. Returns the revision in the first line of an exported keyspace, or 0.
-// kInvalid names the line.
-Result<int64_t> read_entry_file(const ImportFile& file, bool for_keyspace, const EachEntries& each);
+struct EntryFileHead {
+  int64_t revision = 0;           // in the first line of an exported keyspace
+  std::set<std::string> ignored;  // as EntryParser::ignored()
+};
+
+// Calls `each` at least once. kInvalid names the line.
+Result<EntryFileHead> read_entry_file(const ImportFile& file, bool for_keyspace,
+                                      const EachEntries& each);
 
 }  // namespace kahuna::cli

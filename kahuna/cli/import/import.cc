@@ -115,7 +115,7 @@ class Import final : public Verb {
     return import_etcd_snapshot(world, connect, bytes, keyspace_, is_dry_);
   }
 
-  Result<int64_t> read(const ImportFile& file, const EachEntries& each) const {
+  Result<EntryFileHead> read(const ImportFile& file, const EachEntries& each) const {
     return read_entry_file(file, !keyspace_.empty(), each);
   }
 
@@ -125,12 +125,16 @@ class Import final : public Verb {
     RETURN_IF_ERROR(refuse_other_format(head));
     RETURN_IF_ERROR(refuse_append_only_file(path_, head));
     DuplicateKeys keys;
-    ASSIGN_OR_RETURN(revision_, read(file, [&](std::span<const KeyEntry> entries) -> Result<> {
+    ASSIGN_OR_RETURN(const EntryFileHead found,
+                     read(file, [&](std::span<const KeyEntry> entries) -> Result<> {
                        count_ += entries.size();
                        for (const KeyEntry& entry : entries)
                          RETURN_IF_ERROR(keys.add(entry.key, entry.line));
                        return {};
                      }));
+    revision_ = found.revision;
+    for (const std::string& name : found.ignored)
+      console::print_error("kahuna: the import ignores the field {}\n", text::quoted(name));
     return keys.check();
   }
 
