@@ -292,10 +292,21 @@ class TypedNumbers(unittest.TestCase):
 
 
 class SlowReaders(unittest.TestCase):
+    def test_a_scan_shows_one_snapshot(self) -> None:
+        names = [f"pages/{i:04}" for i in range(1500)]
+        with Cluster(PROGRAM, 1) as cluster:
+            # The first page exceeds a pipe's buffer, so the second one is requested after the delete.
+            cluster.run("import", "-", input="key,value\n" + "".join(f"{name},{'v' * 500}\n" for name in names))
+            scan = command("scan", "pages", "--endpoints", cluster.endpoints())
+            with spawn(scan, stdout=subprocess.PIPE, text=True) as process:
+                lines = [process.stdout.readline()]
+                cluster.run("delete", names[-1])
+                self.assertEqual([line.split()[0] for line in [*lines, *process.stdout]], names)
+
     def test_listings_outlast_the_retention(self) -> None:
         names = [f"slow/{i:04}" + "." * 200 for i in range(2500)]
         entries = "".join(json.dumps({"key": name, "value": "v"}) + "\n" for name in names)
-        readers = [command("list", "slow/"), command("export", "slow/"), command("scan", "slow", "--as-of", "0s")]
+        readers = [command("list", "slow/"), command("export", "slow/"), command("scan", "slow")]
         bundle = ["esbuild", "--bundle", "--platform=node", "--log-level=error"]
         script = self.enterContext(tempfile.NamedTemporaryFile(suffix=".cjs"))
         subprocess.run(bundle, input=TYPESCRIPT_READER, stdout=script, cwd=HERE.parent.parent, check=True)

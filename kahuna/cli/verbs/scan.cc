@@ -1,4 +1,4 @@
-// `kahuna scan`: the keys of one bucket, a page at a time.
+// `kahuna scan`: the keys of one bucket, a page at a time, from one snapshot.
 #include <unistd.h>
 
 #include <algorithm>
@@ -45,7 +45,7 @@ class Scan {
     listing_.emplace(connect_, "items");
     bool again = false;
     do {
-      const auto page = ask_page(bucket);
+      const auto page = next_page(bucket);
       if (!page) return listing_->fail_midway(page.error());
       show(*page);
       again =
@@ -66,6 +66,15 @@ class Scan {
   bool is_plain() const {
     return how_.at == kLatest && how_.from.empty() && how_.to.empty() && !how_.descending &&
            how_.only == client::RangeOptions::Only::kAll;
+  }
+
+  // One page is strictly serializable, and needs no timestamp. Ephemeral keys have no snapshots.
+  Result<client::Range> next_page(const std::string& bucket) {
+    ASSIGN_OR_RETURN(client::Range range, ask_page(bucket));
+    const bool is_last = range.page.cursor.empty() || range.count >= left_;
+    if (is_last || how_.at != kLatest || connect_.ephemeral) return range;
+    ASSIGN_OR_RETURN(how_.at, ask<Timestamp>(world_, *client_, client::timestamp, std::nullopt));
+    return ask_page(bucket);
   }
 
   Result<client::Range> ask_page(const std::string& bucket) {
