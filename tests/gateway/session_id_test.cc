@@ -4,6 +4,8 @@
 
 #include <bit>
 
+#include "runtime/levels.h"
+
 namespace kahuna::gateway::compat {
 namespace {
 
@@ -26,6 +28,12 @@ TEST(SessionId, RoundsALateStartWatermarkDown) {
       EXPECT_LE(start_watermark, known);
       EXPECT_LT(known - start_watermark, uint64_t{1} << (bits - 36));
     }
+}
+
+TEST(SessionId, EachMemberHasItsOwnNumber) {
+  const std::vector members{NodeId(4094), NodeId(7), NodeId(4094 + 4095), NodeId(4095)};
+  EXPECT_EQ(member_numbers(members, kMemberNumbersLevel), (std::vector{4095, 8, 1, 2}));
+  EXPECT_EQ(member_numbers(members, SemanticLevel(12)), (std::vector{4095, 8, 4095, 1}));
 }
 
 TEST(SessionId, IsFoundByItsLocks) {

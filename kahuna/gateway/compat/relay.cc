@@ -166,10 +166,11 @@ typename Call::Reply Relay::execute(Suspend s, const Call& call) {
 NodeId Relay::node_holding(Suspend s, const SessionRef& within) {
   const node::NodeView& view = cluster_.service.view();
   if (view.loop() == 0 && sessions_.holds(within)) return view.self();
-  std::vector<NodeId> nodes = view.members();
-  std::erase_if(nodes, [number = node_of(within.session)](NodeId node) {
-    return Sessions::number_of_node(node) != number;
-  });
+  const std::vector<NodeId> members = view.members();
+  const std::vector<int32_t> numbers = member_numbers(members, view.level());
+  std::vector<NodeId> nodes;
+  for (size_t i = 0; i < members.size(); ++i)
+    if (numbers[i] == node_of(within.session)) nodes.push_back(members[i]);
   if (nodes.size() < 2) return nodes.empty() ? NodeId() : nodes.front();
   NodeId likeliest = nodes.front();
   for (const NodeId node : nodes) {

@@ -30,7 +30,8 @@ class Relay {
  private:
   template <class Call>
   typename Call::Reply execute(Suspend s, const Call& call);
-  // None: no member has the session's number. If several have it, they are asked.
+  // None: no member has the session's number. Below kMemberNumbersLevel several may
+  // have it, and are asked.
   NodeId node_holding(Suspend s, const SessionRef& within);
   // Runs the call at once if this loop holds the node's sessions. None: the response was lost.
   template <class Call>

@@ -48,6 +48,7 @@ class Session {
   void cut_short() { until = earned_until_ = until_max_ = Time(); }
   uint64_t number() const { return number_; }
   const std::string& user() const { return options_.user; }
+  const std::string& coordinator_key() const { return options_.coordinator_key; }
 
   // For the session and all that it keeps, until it ends.
   MemoryCharge& charge() { return *charge_; }

@@ -4,6 +4,7 @@
 #include <bit>
 
 #include "runtime/hash.h"
+#include "runtime/levels.h"
 
 namespace kahuna::gateway::compat {
 namespace {
@@ -42,6 +43,18 @@ Moment make_session_id(int32_t node, int64_t ms, uint32_t count, Watermark known
 
 int32_t node_of(const Moment& session) {
   return static_cast<int32_t>(lowest(static_cast<uint32_t>(session.node), kNodeBits));
+}
+
+std::vector<int32_t> member_numbers(std::span<const NodeId> members, SemanticLevel level) {
+  constexpr int32_t kNumbers = (1 << kNodeBits) - 1;
+  std::vector<int32_t> numbers;
+  for (const NodeId member : members) {
+    auto number = static_cast<int32_t>(member.value() % kNumbers) + 1;
+    while (level >= kMemberNumbersLevel && std::ranges::count(numbers, number) > 0)
+      number = (number % kNumbers) + 1;
+    numbers.push_back(number);
+  }
+  return numbers;
 }
 
 OperationId operation_of(const Moment& session, const std::string& coordinator_key) {

@@ -10,7 +10,9 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <string>
+#include <vector>
 
 #include "kahuna/gateway/compat/operations.h"
 #include "runtime/ids.h"
@@ -22,6 +24,9 @@ inline constexpr uint32_t kSessionsAtOnceMax = 1'000;  // that a node begins wit
 // The `count`th session of that millisecond, from 1.
 Moment make_session_id(int32_t node, int64_t ms, uint32_t count, Watermark known);
 int32_t node_of(const Moment& session);
+// The numbers of `members`, which are in the order of the member list: 1 to 4095. A number follows from
+// the member's id. From kMemberNumbersLevel on, a member takes the next free one if an earlier member has it.
+std::vector<int32_t> member_numbers(std::span<const NodeId> members, SemanticLevel level);
 
 // Its commit, and the holder of its locks.
 OperationId operation_of(const Moment& session, const std::string& coordinator_key);

@@ -67,8 +67,13 @@ Moment Sessions::next_id() {
   last_.counter = ms == last_.ms ? last_.counter + 1 : 1;
   last_.ms = ms;
   if (last_.counter > kSessionsAtOnceMax) last_ = {.ms = ms + 1, .counter = 1};
-  return make_session_id(number_of_node(cluster_.service.view().self()), last_.ms, last_.counter,
-                         cluster_.service.view().watermark());
+  const node::NodeView& view = cluster_.service.view();
+  // Only the earlier members decide its number.
+  std::vector<NodeId> members = view.members();
+  members.erase(std::ranges::find(members, view.self()), members.end());
+  members.push_back(view.self());
+  return make_session_id(member_numbers(members, view.level()).back(), last_.ms, last_.counter,
+                         view.watermark());
 }
 
 void Sessions::note_end(const Moment& id, Session& session) {
@@ -116,7 +121,9 @@ void Sessions::forget_old() {
 
 Sessions::Shared Sessions::find(const SessionRef& within) const {
   const auto found = sessions_.find(key_of(within.session));
-  return found == sessions_.end() || found->second->user() != within.user ? nullptr : found->second;
+  if (found == sessions_.end() || found->second->user() != within.user) return nullptr;
+  const std::string& key = within.coordinator_key;
+  return key.empty() || key == found->second->coordinator_key() ? found->second : nullptr;
 }
 
 template <class Reply, class Work>

@@ -56,14 +56,10 @@ class Sessions {
   Page range(Suspend s, const Range& range);
 
   bool holds(const SessionRef& within) const { return find(within) != nullptr; }
-  // As it is in the ids of a node's sessions: 1 to 4095. Two nodes of a cluster may share one.
-  static int32_t number_of_node(NodeId node) {
-    return static_cast<int32_t>((node.value() % 4095) + 1);
-  }
 
  private:
   using Shared = std::shared_ptr<Session>;
-  // Null: this node knows no such session.
+  // Null: this node knows no such session of that user and that coordinator key, if one is named.
   Shared find(const SessionRef& within) const;
   template <class Reply, class Work>
   Reply execute(Suspend s, const SessionRef& within, Work work);

@@ -7,6 +7,7 @@
 #include "kahuna/node/cluster/once_free.h"
 #include "kahuna/node/cluster/roster.h"
 #include "runtime/hash.h"
+#include "runtime/probe.h"
 #include "schemas/meta_generated.h"
 
 namespace kahuna::node {
@@ -160,7 +161,10 @@ Result<std::unique_ptr<Identity>> Identity::load(Suspend s, Host& host, const st
                                              "' but no identity file; use an empty directory, or "
                                              "restore the one this data came from");
     }
-    identity->node_ = NodeId(host.random("node-id").next() | 1);
+    uint64_t id = host.random("node-id").next() | 1;
+    // Such ids ask for the same number in the ids of sessions (gateway/compat/session_id.h).
+    if (FAULT_POINT(node_ids_share_a_remainder)) id -= id % 4095;
+    identity->node_ = NodeId(id);
     identity->name_ = name;
     identity->boot_.number = 1;
     identity->boots_ = {identity->boot_};
