@@ -203,6 +203,19 @@ void body_waits_for_its_own_claim(Stage& s) {
   s.must("the transaction commits", clients.succeeds(ended));
 }
 
+// While it is stopped, all clients that are created on it get the same ids.
+struct StoppableClock final : Clock {
+  Clock* real = nullptr;
+  bool is_stopped = false;
+
+  Time now() const override { return is_stopped ? Time() : real->now(); }
+  WallTime wall() const override { return real->wall(); }
+  TimerId call_at(Time deadline, Callback<void()> task) override {
+    return is_stopped ? 0 : real->call_at(deadline, std::move(task));
+  }
+  void cancel(TimerId id) override { real->cancel(id); }
+};
+
 // The id of a put names a commit over two partitions too.
 void commit_reuses_an_id(Stage& s) {
   s.settle();
@@ -211,14 +224,18 @@ void commit_reuses_an_id(Stage& s) {
   for (size_t i = 0; keys.size() < 2; ++i)
     if (std::string key = fmt::format("reused{}", i); s.owner(key) == keys.size() + 1)
       keys.push_back(std::move(key));
-  const uint64_t entity = s.random().next();
+  StoppableClock clock;
+  std::set<uint64_t> draws;
   std::unique_ptr<client::Client> client;
   const auto has_ended = std::make_shared<bool>();
   for (const bool is_commit : {false, true}) {
     *has_ended = false;
-    s.as_client([&](Host& host) {
-      // Two clients with one entity draw the same ids.
-      client = client::Client::create(host, {.endpoints = {s.address(0)}, .entity = entity});
+    s.as_client([&](Host host) {
+      clock.real = std::exchange(host.clock, &clock);
+      clock.is_stopped = true;
+      client = client::Client::create(host, {.endpoints = {s.address(0)}});
+      clock.is_stopped = false;
+      draws.insert(client->draw());
       const auto done = [has_ended](const auto&) { *has_ended = true; };
       if (!is_commit) return client->set(keys[0], "put", {}, done);
       client::Transaction txn(*client, {});
@@ -228,6 +245,7 @@ void commit_reuses_an_id(Stage& s) {
     s.must("the request is answered", [&] { return *has_ended; });
   }
   s.as_client([&](Host&) { client.reset(); });
+  s.prove("both clients have the same ids", draws.size() == 1);
   s.prove("the commit has had a coordinator", s.probe("transaction_is_prepared") > 0);
 }
 
