@@ -92,7 +92,8 @@ func ReadOnly() TransactionOption { return func(r *pb.CommitRequest) { r.ReadOnl
 var errReadOnly = withReason(fmt.Errorf("%w: a ReadOnly transaction cannot write or lock", ErrInvalid), ReasonReadOnly)
 
 // Transact runs body as a serializable transaction. It runs body again after a conflict, so body
-// should have no other effects. An error of body, or of a read, discards the writes.
+// should have no other effects. An error of body, or of a read, discards the writes. An error or a
+// panic of body counts only if its reads have held at one instant; otherwise body runs again.
 // The deadline of ctx, or else Config.Timeout, bounds all runs together.
 func (c *Client) Transact(ctx context.Context, body func(*Transaction) error, options ...TransactionOption) error {
 	if c.ephemeral {
@@ -156,22 +157,57 @@ func (t *Transaction) run(body func(*Transaction) error) (isConflict bool, err e
 		case <-ctx.Done():
 		}
 	}()
-	began := time.Now()
-	err = body(t)
-	t.limit.body = max(t.limit.body, time.Since(began))
 	defer func() { t.hasEnded = true }()
+	began, hasReturned := time.Now(), false
+	defer func() {
+		// Other panics go on with their stack.
+		if !hasReturned && errors.Is(t.checkReads(), ErrConflict) && recover() != nil {
+			isConflict, err = true, t.failed
+		}
+	}()
+	err = body(t)
+	hasReturned = true
+	t.limit.body = max(t.limit.body, time.Since(began))
 	if errors.Is(t.failed, ErrConflict) { // a read has found that the attempt cannot go on
 		return true, t.failed
 	}
-	if err != nil {
-		return false, err
+	if err == nil {
+		err = t.end()
+		isConflict = errors.Is(err, ErrConflict)
+		if err == nil || isConflict {
+			t.locks.current.Store(nil) // the commit has released them
+		}
+		return isConflict, err
 	}
-	err = t.end()
-	isConflict = errors.Is(err, ErrConflict)
-	if err == nil || isConflict {
+	if doubt := t.checkReads(); doubt != nil {
+		return errors.Is(doubt, ErrConflict), doubt
+	}
+	return false, err
+}
+
+// checkReads ends an attempt whose body has failed, and writes nothing. It returns ErrConflict if
+// the reads have not held at one instant, and another error if they may not have.
+func (t *Transaction) checkReads() error {
+	if errors.Is(t.failed, ErrConflict) {
+		return t.failed
+	}
+	if t.failed != nil || len(t.commit.States) == 0 { // the body's error follows from that failure
+		return nil
+	}
+	request := &pb.CommitRequest{States: t.commit.States, Isolation: t.commit.Isolation}
+	ctx, cancel := t.grow(extraTime(request))
+	defer cancel()
+	_, err := call[pb.CommitResponse](ctx, t.client, pb.Transactions_Commit_FullMethodName, request)
+	switch {
+	case err == nil || errors.Is(err, ErrConflict):
 		t.locks.current.Store(nil) // the commit has released them
+		t.failed = err
+	case !t.hasExplicitLocks: // it has read one snapshot
+		return nil
+	case errors.Is(err, ErrUnknownOutcome):
+		return fmt.Errorf("%w: the reads of the transaction could not be checked", ErrUnavailable)
 	}
-	return isConflict, err
+	return err
 }
 
 func (t *Transaction) end() error {

@@ -58,6 +58,29 @@ func TestASlowBodyCommitsBesideAWriter(t *testing.T) {
 	}
 }
 
+func TestAFailureCountsOnlyIfTheReadsHaveHeldTogether(t *testing.T) {
+	db, errMixed, errReal := connect(t, kahuna.Config{Timeout: time.Minute}), errors.New("mixed"), errors.New("real")
+	for name, fail := range map[string]func() error{"error": func() error { return errMixed }, "panic": func() error { panic(errMixed) }} {
+		a, b, runs := "mixed-a/"+name, "mixed-b/"+name, 0
+		expect(t, db.Transact(t.Context(), func(txn *kahuna.Transaction) error {
+			first := must(txn.Get(a))
+			if runs++; runs == 1 {
+				must(db.Txn().Then(kahuna.OpPut(a, nil), kahuna.OpPut(b, nil)).Commit(t.Context()))
+			}
+			expect(t, txn.Lock(b), nil)
+			if (first == nil) != (must(txn.Get(b)) == nil) {
+				return fail()
+			}
+			txn.Delete(a)
+			txn.Require("mixed-not-held", 1)
+			return errReal
+		}), errReal)
+		if runs != 2 || must(db.Get(t.Context(), a)) == nil {
+			t.Fatalf("%s: %d runs, or the delete has taken effect", name, runs)
+		}
+	}
+}
+
 func TestABodyThatWaitsForItsOwnLocksGoesOn(t *testing.T) {
 	db := connect(t, kahuna.Config{Timeout: time.Minute})
 	runs := 0

@@ -131,9 +131,8 @@ func TestTransactionsReleaseTheirLocks(t *testing.T) {
 				return errorOf(db.Put(t.Context(), key, nil)) // a conflict, so the next attempt holds the lock
 			})
 		}()
-		_, rollsBack := last.(*pb.RollbackRequest)
-		_, commits := last.(*pb.CommitRequest)
-		if attempts != 2 || commits != (key == "reads/k") || rollsBack == commits {
+		commit, _ := last.(*pb.CommitRequest) // it validates the reads, and releases the locks of its states
+		if attempts != 2 || len(commit.GetStates()) == 0 || len(commit.GetWrites()) > 0 {
 			t.Errorf("%s: %d attempts end with %T", key, attempts, last)
 		}
 	}

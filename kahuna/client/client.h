@@ -42,8 +42,7 @@ struct Options {
   // Requests to one node that its connection has not taken yet; beyond it they wait. The largest
   // request must fit.
   size_t unsent_bytes_max = size_t{16} << 20;
-  // Tells the clients of one host apart: operation ids derive from the host's random seed and this.
-  // Two clients that live on one host, together or one after the other, must not share it.
+  // Selects the endpoint of a client with one connection. Operation ids are unique without it.
   uint64_t entity = 0;
   // All that this client asks for is about ephemeral keys and locks. They have names of their own, live in
   // the memory of the nodes that lead their partitions, and are lost when such a node dies.

@@ -70,7 +70,15 @@ class Attempts : public std::enable_shared_from_this<Attempts> {
       if (!outcome) self->attempt_->give_up();
       done(std::move(outcome));
     };
-    ended ? attempt_->commit(std::move(finish)) : finish(fail(std::move(ended.error())));
+    if (ended) return attempt_->commit(std::move(finish));
+    // A transient error says nothing about the keys.
+    if (may_retry(ended.error().code) != Retry::kNever)
+      return finish(fail(std::move(ended.error())));
+    attempt_->check_reads(
+        [error = std::move(ended.error()), finish = std::move(finish)](Result<bool> holds) mutable {
+          if (holds && !*holds) return finish(std::nullopt);
+          finish(fail(std::move(holds ? error : holds.error())));
+        });
   }
 
  private:

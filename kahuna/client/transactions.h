@@ -37,7 +37,8 @@ using txn::TransactionOptions;
 using Transaction = txn::Attempt;
 
 // Runs `body` and commits its writes. Retries conflicts until the timeout, then fails with
-// kTimeout. An error of the body aborts the transaction and is returned. `host` is the client's.
+// kTimeout. An error of the body aborts the transaction. It is returned if the body's reads have
+// held at one instant; otherwise the body runs again. `host` is the client's.
 using TransactionBody = std::function<void(Transaction&, Callback<void(Result<>)> end)>;
 void run(Host& host, Client& client, TransactionOptions options, TransactionBody body,
          Callback<void(Result<Committed>)> done);

@@ -191,6 +191,10 @@ void Attempt::commit(CommitAs how, Callback<void(Result<std::optional<Committed>
   state_->commit(std::move(how), std::move(done));
 }
 
+void Attempt::check_reads(Callback<void(Result<bool>)> done) {
+  state_->check_reads(std::move(done));
+}
+
 // --- in a fiber ---
 
 Result<std::optional<Value>> Attempt::get(Suspend s, std::string_view key) {

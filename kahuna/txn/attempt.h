@@ -206,6 +206,10 @@ class Attempt {
     commit({}, std::move(done));
   }
   void commit(CommitAs how, Callback<void(Result<std::optional<Committed>>)> done);
+  // Ends it in place of commit(), and discards its writes. True: its reads have held at one instant.
+  // False: a conflict, as after commit(). An error means that they may not have. Call give_up() afterwards,
+  // unless another attempt follows.
+  void check_reads(Callback<void(Result<bool>)> done);
   // Releases its locks, which otherwise expire after 15 seconds. Optional without locks.
   void give_up();
   // The same, but leaves its automatic locks to the claim() of the next attempt.

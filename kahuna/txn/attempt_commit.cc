@@ -49,6 +49,21 @@ void Attempt::State::commit(CommitAs how, Done done) {
   send_commit(std::move(how), size, std::move(done));
 }
 
+void Attempt::State::check_reads(Callback<void(Result<bool>)> done) {
+  const bool is_mixed =
+      is_single_partition() ? options.checks_at_commit : snapshot.has_several_times();
+  if (!is_mixed && (is_single_partition() || !needs_confirmation())) return done(true);
+  writes = {};
+  if (!is_single_partition()) reads.drop_conditions();
+  commit({}, [is_mixed, done = std::move(done)](Result<std::optional<Committed>> checked) mutable {
+    if (checked) return done(checked->has_value());
+    if (!is_mixed) return done(true);  // it has read one snapshot
+    if (did_it_happen(checked.error().code) == Happened::kUnknown)
+      checked = fail(ErrorCode::kUnavailable, "the reads of the transaction could not be checked");
+    done(fail(std::move(checked.error())));
+  });
+}
+
 void Attempt::State::end_reading(const std::string& anchor, Done done) {
   // Its reads were not confirmed while it might still write.
   if (is_single_partition() && !reads.all().empty())

@@ -49,6 +49,12 @@ void AttemptReads::add_fence(std::string position, uint64_t identity, Revision n
   has_conditions_ = true;
 }
 
+void AttemptReads::drop_conditions() {
+  std::erase_if(reads_, [](const auto& read) { return read.second.at == kLatest; });
+  fences_.clear();
+  has_conditions_ = false;
+}
+
 void AttemptReads::seal(Timestamp at) {
   sealed_at_ = at;
   for (const auto& [range, read] : reads_)

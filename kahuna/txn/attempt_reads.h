@@ -48,6 +48,8 @@ class AttemptReads {
   void move_to(Timestamp at);
   void expect(std::string position, Revision revision);
   void add_fence(std::string position, uint64_t identity, Revision newest);
+  // Takes back expect() and add_fence(). Only for reads of snapshots.
+  void drop_conditions();
 
   // Before the calls of first_read_of(). `at` is the time of the attempt's last snapshot.
   void seal(Timestamp at);

@@ -120,6 +120,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
 
   // attempt_commit.cc
   void commit(CommitAs how, Done done);
+  void check_reads(Callback<void(Result<bool>)> done);
 
   // attempt_body.cc
   CommitSize commit_size() const;

@@ -89,6 +89,28 @@ Result<> transact(Actor& actor, Request& request, client::TransactionOptions opt
   return actor.end(request, client::run(actor.s, actor.issuer.host(), actor.native, options, body));
 }
 
+// Its body always returns an error. The first attempt reads one account before any lock, so a
+// transfer may pass between the two reads.
+Result<> refuse(Actor& actor) {
+  constexpr const char* kRefusal = "the audit refuses";
+  Request& request = begin(actor, 2, 0);
+  bool locks = actor.random.chance(1, 4);
+  const auto body = [&](Suspend s, client::Transaction& txn) -> Result<> {
+    request.found.clear();
+    for (const size_t account : request.keys) {
+      if (std::exchange(locks, true))
+        RETURN_IF_ERROR(txn.lock(s, actor.round.key(account), client::LockMode::kShared));
+      RETURN_IF_ERROR(read_together(actor, txn, std::span(&account, 1), request.found));
+    }
+    txn.put(actor.round.key(request.keys[0]), "0");
+    return fail(ErrorCode::kInvalid, kRefusal);
+  };
+  const auto ended =
+      client::run(actor.s, actor.issuer.host(), actor.native, {.timeout = kTimeout}, body);
+  CHECK(!ended.has_value());
+  return actor.end(request, ended.error().text == kRefusal ? Result<>() : fail(ended.error()));
+}
+
 Result<> read_slowly(Actor& actor, bool is_read_only) {
   Request& request = begin(actor, actor.random.between(1, actor.round.accounts), 0);
   request.body = Duration::millis(static_cast<int64_t>(actor.random.between(200, 600)));
@@ -240,6 +262,7 @@ std::span<const RequestKind> request_kinds() {
        [](Actor& a) { return transact(a, begin(a, a.round.accounts > 3 ? 4 : 2, 2), {}, 2); },
        true},
       {"locked transfer", [](Actor& a) { return transact(a, begin(a, 2, 2), {.locks = true}); }},
+      {"refusing audit", refuse},
       {"snapshot transfer", [](Actor& a) { return transact(a, begin(a, 2, 2), {kSnapshot}); }},
       {"script", [](Actor& a) { return script(a, 2); }, true},
       {"one-key script", [](Actor& a) { return script(a, 1); }, true},

@@ -532,6 +532,22 @@ class ClientTest(unittest.TestCase):
         self.assertEqual(sorted(counts), list(range(1, 25)))
         self.assertEqual(db.transaction(lambda txn: txn.get("a/locked").text, read_only=True), "24")
 
+    def test_an_error_counts_only_if_the_reads_have_held_together(self) -> None:
+        def body(txn: kahuna.Transaction) -> None:
+            runs.append(txn.get(a))
+            if len(runs) == 1:
+                db.transaction(increment(a, b))
+            txn.lock(b)
+            is_mixed = (runs[-1] is None) != (txn.get(b) is None)
+            txn.delete(a)
+            raise kind("mixed" if is_mixed else "real")
+
+        for kind in LookupError, StopIteration, kahuna.NotFound:
+            a, b = f"mixed-a/{kind.__name__}", f"mixed-b/{kind.__name__}"
+            runs: list[kahuna.Entry | None] = []
+            self.assertRaisesRegex(kind, "real", db.transaction, body)
+            self.assertEqual((len(runs), db.get(a).text), (2, "1"))
+
     def test_a_thread_renews_the_locks_of_a_blocking_body(self) -> None:
         async def record(dispatcher: Dispatcher, request: Request, *rest: object, **options: object) -> Response:
             response = await real_call(dispatcher, request, *rest, **options)

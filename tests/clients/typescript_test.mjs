@@ -407,6 +407,23 @@ await test('transactions with locks lose no update', async () => {
   same((await db.transaction((txn) => txn.get('a/locked'), { readOnly: true })).text, '24');
 });
 
+await test('an error counts only if the reads have held together', async () => {
+  for (const kind of [RangeError, kahuna.NotFound]) {
+    const [a, b] = [`mixed-a/${kind.name}`, `mixed-b/${kind.name}`];
+    let runs = 0;
+    const body = async (txn) => {
+      const first = await txn.get(a);
+      if (++runs === 1) await db.transaction(increment(a, b));
+      await txn.lock(b);
+      const isMixed = !first !== !(await txn.get(b));
+      txn.delete(a);
+      throw new kind(isMixed ? 'mixed' : 'real');
+    };
+    await rejects(db.transaction(body), { message: 'real' });
+    same([runs, await text(a)], [2, '1']);
+  }
+});
+
 await test('bad options of a transaction are refused', async () => {
   const ephemeral = connect({ ephemeral: true });
   for (const [client, body, options] of [

@@ -10,7 +10,7 @@ import { Claims, LockedSpan, QUEUED_READS_MAX, Span } from './claims';
 import { Deadline } from './deadline';
 import type { Call, PartialRequest, Sender } from './dispatcher';
 import { dropExpired, DUE_ROUNDS_MAX, Pass } from './due-keys';
-import { Conflict, InvalidRequest, KahunaError, LockLost } from './errors';
+import { Closed, Conflict, InvalidRequest, LockLost, Unavailable, UnknownOutcome } from './errors';
 import { ExplicitLocks } from './explicit-locks';
 import type { Lease } from './leases';
 import { Bounds, boundsOf, entryOf, PAGE_KEYS } from './listings';
@@ -202,9 +202,9 @@ export class Transaction {
     } catch (error) {
       throwIfAborted(signal);
       if (this.#overtaken) return FIRST;
-      // A lost lock may have shown the body values that do not fit together.
-      const isInDoubt = this.#hasSeveralTimes && !(error instanceof KahunaError);
-      const restart = isInDoubt && (await this.#validateReads().catch(() => undefined));
+      // These errors say nothing about the keys.
+      const isTransient = [Closed, Conflict, Unavailable].some((kind) => error instanceof kind);
+      const restart = !isTransient && (await this.#checkReads());
       if (restart) return restart;
       throw error;
     }
@@ -594,9 +594,16 @@ export class Transaction {
     return sorted.slice(0, limit).map(([, entry]) => entry);
   }
 
-  /** Returns undefined if all reads hold at one time. */
-  #validateReads(): Promise<Restart | undefined> {
-    return this.#send(new Commit([...this.#reads.values()], []));
+  /** After an error of the body. Returns undefined if its reads have held at one instant. */
+  async #checkReads(): Promise<Restart | undefined> {
+    if (!this.#hasSeveralTimes && !this.#uncertain) return undefined;
+    try {
+      return await this.#confirm();
+    } catch (failure) {
+      if (!this.#hasSeveralTimes) return undefined; // it has read one snapshot
+      if (!(failure instanceof UnknownOutcome)) throw failure;
+      throw new Unavailable('the reads of the transaction could not be checked');
+    }
   }
 
   /** Ends a transaction that has only read. One key alone is linearizable anyway. */
@@ -604,8 +611,8 @@ export class Transaction {
     const key = this.#anchor;
     if (!key) return undefined;
     if (this.#sender.ephemeral) await this.#readEphemeral(key, true);
-    if (this.#hasSeveralTimes) return this.#validateReads();
     const reads = [...this.#reads.values()];
+    if (this.#hasSeveralTimes) return this.#send(new Commit(reads, []));
     const isOneKey = reads.length === 1 && reads[0]!.to.length === 0;
     if (!this.#validatesReads || isOneKey) return undefined;
     // One request confirms only so many reads, and ends no reservation.

@@ -233,6 +233,7 @@ class Client(_Wrapper[_client.Client]):
                 with run:
                     result = body(Transaction(attempt))
                 if finish(run.commit()):
+                    run.raise_error()
                     return result
         finally:
             finish(run.close())

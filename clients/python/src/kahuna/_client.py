@@ -320,6 +320,7 @@ class Client:
                     work: Any = body(attempt)
                     result: T = await work if inspect.isawaitable(work) else work
                 if await run.commit():
+                    run.raise_error()
                     return result
         finally:
             await run.close()

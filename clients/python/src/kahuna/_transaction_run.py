@@ -5,13 +5,14 @@ from contextlib import suppress
 from ._claims import Claims
 from ._deadline import Deadline
 from ._dispatcher import Dispatcher
-from ._errors import Conflict, InvalidRequest, KahunaError
+from ._errors import Closed, Conflict, InvalidRequest, KahunaError, Unavailable, UnknownOutcome
 from ._outside_writes import OUTSIDE_WRITES
 from ._protocol import FRESH, Outcome
 from ._transactions import ATTEMPT_S_MAX, Options, Overtaken, Restart, Transaction
 from ._values import check_flags
 
 IMMEDIATE_RETRIES_MAX = 8  # locks do not help against a condition that never holds
+_TRANSIENT = Closed, Conflict, Unavailable  # they say nothing about the keys
 
 
 class Run:
@@ -23,6 +24,7 @@ class Run:
             with run:
                 result = body(attempt)
             if await run.commit():
+                run.raise_error()
                 return result
     finally:
         await run.close()
@@ -61,15 +63,14 @@ class Run:
             OUTSIDE_WRITES.set(self._outer_writes)
         if not isinstance(error, Exception):
             return False
-        # A coroutine such as commit() cannot raise StopIteration.
-        if attempt._has_several_times and not isinstance(error, (KahunaError, StopIteration)):
+        if attempt._is_in_doubt() and not isinstance(error, _TRANSIENT):
             self._error = error
             return True
         return attempt._is_overtaken
 
     async def commit(self) -> bool:
-        """False: the body must run again."""
-        [attempt], error, self._error = self._attempts, self._error, None
+        """False: the body must run again. True: call raise_error()."""
+        [attempt], error = self._attempts, self._error
         restart: Restart | None = Restart()
         if not attempt._is_overtaken and error is not None:
             restart = await self._validate(attempt, error)
@@ -80,13 +81,19 @@ class Run:
                 restart = await attempt._commit()
         if restart is None:
             return True
-        self._restart = restart
+        self._restart, self._error = restart, None
         self._deadline.conflict = self._deadline.conflict or b""
         self._claims.is_reserved |= restart.is_reserved
         await attempt._explicit.release()
         if not restart.is_reserved:
             attempt._want_locks()
         return False
+
+    def raise_error(self) -> None:
+        """Raises the body's error, if any. A coroutine could not raise StopIteration."""
+        if (error := self._error) is not None:
+            self._error = None
+            raise error
 
     async def close(self) -> None:
         has_locks = any(each._explicit.session for each in self._attempts)
@@ -100,12 +107,16 @@ class Run:
             await attempt._explicit.release()
         await self._claims.close()
 
-    async def _validate(self, attempt: Transaction, error: Exception) -> Restart:
-        """Raises the body's error, unless a lost lock may have caused it."""
-        with suppress(KahunaError):
-            if restart := await attempt._validate_reads():
-                return restart
-        raise error
+    async def _validate(self, attempt: Transaction, error: Exception) -> Restart | None:
+        """Returns None if the reads that have led to the body's error held at one instant."""
+        try:
+            return await attempt._confirm()
+        except KahunaError as failure:
+            if not attempt._has_several_times:  # it has read one snapshot
+                return None
+            if isinstance(failure, UnknownOutcome):
+                raise Unavailable("the reads of the transaction could not be checked") from error
+            raise failure from error
 
     async def _claim(self) -> bool:
         """Waits for the locks of the earlier attempts' keys. False: the attempt runs without."""

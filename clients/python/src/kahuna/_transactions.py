@@ -479,9 +479,9 @@ class Transaction:
                 found[write.key] = entry_after(write, stored)
         return [found[key] for key in sorted(found)[:limit]]
 
-    async def _validate_reads(self) -> Restart | None:
-        """Returns None if all reads hold at one time."""
-        return await self._send(Commit(tuple(self._reads.values()), ()))
+    def _is_in_doubt(self) -> bool:
+        """Whether its reads may not have held at one instant."""
+        return self._has_several_times or (self._is_uncertain and self._validates_reads)
 
     async def _confirm(self) -> Restart | None:
         """Ends a transaction that has only read. One key alone is linearizable anyway."""
@@ -491,7 +491,7 @@ class Transaction:
         if self._dispatcher.ephemeral and reads:
             await self._read_ephemeral(self._anchor, checks_only=True)
         elif self._has_several_times:
-            return await self._validate_reads()
+            return await self._send(Commit(reads, ()))
         elif self._restart.is_reserved or (is_in_doubt and not is_one_key):
             # One request confirms only so many reads, and ends no reservation.
             commit = Commit(reads if self._validates_reads else (), ())

@@ -58,6 +58,7 @@ async def write_fenced(dispatcher: Dispatcher, request: Request, lock: Fence) ->
                 write = Write(request.key, request.value, deletes, expiry.ttl_ms, keeps=keeps)
                 attempt._writes[request.key] = write
             if await run.commit():
+                run.raise_error()
                 return Response(outcome=Outcome.DONE, revision=found.revision + 1)
     finally:
         await run.close()
