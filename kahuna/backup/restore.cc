@@ -63,11 +63,10 @@ Result<Chosen> choose_moment(Catalog& catalog, Timestamp moment, const Access& a
     if (its.at < moment) continue;
     RETURN_IF_ERROR(load(each, access));
     if (!each.flaw.empty() && !flaw) flaw.emplace(ErrorCode::kDamaged, each.flaw);
-    const bool is_its_end = moment == its.at || moment == txn::timestamp_of(txn::millis_of(its.at));
-    if (!is_its_end && moment <= its.earliest()) continue;
+    if (moment != its.at && moment <= its.earliest()) continue;
     RETURN_IF_ERROR(load_chain(catalog, each.id, access));
     ASSIGN_OR_RETURN(Catalog chain, chain_of(catalog, each.id));
-    return Chosen{std::move(chain), is_its_end ? its.at : moment};
+    return Chosen{std::move(chain), moment};
   }
   if (flaw) return fail(flaw->code, "no readable backup covers that moment: " + flaw->text);
   if (std::ranges::all_of(catalog, [&](const Stored& each) { return each.summary.at < moment; }))
@@ -98,7 +97,11 @@ Result<Chosen> choose_chain(const Source& source) {
   ASSIGN_OR_RETURN(const ClusterId cluster, choose_cluster(catalog, source));
   std::erase_if(catalog, [&](const Stored& each) { return each.summary.cluster != cluster; });
   // Snapshots are at even numbers, and that of a write shows it.
-  const Timestamp moment(source.moment.value() + (source.moment.value() % 2));
+  Timestamp moment(source.moment.value() + (source.moment.value() % 2));
+  if (source.time_ms && !moment) moment = txn::version_before(*source.time_ms);
+  for (const Stored& each : catalog)
+    if (source.time_ms && std::cmp_less_equal(txn::millis_of(each.summary.at), *source.time_ms))
+      moment = std::max(moment, each.summary.at);
   return moment ? choose_moment(catalog, moment, source.access)
                 : choose_newest(catalog, source.access);
 }

@@ -8,14 +8,16 @@
 namespace kahuna::backup {
 
 struct Source {
-  std::string path;     // a directory, the file of a full backup, or "-" for standard input
-  std::string id = {};  // only this backup and its ancestors count; empty: all
-  // 0: the newest backup. A time in the millisecond of a backup names that backup.
-  Timestamp moment = {};
+  std::string path;       // a directory, the file of a full backup, or "-" for standard input
+  std::string id = {};    // only this backup and its ancestors count; empty: all
+  Timestamp moment = {};  // 0: that of `time_ms`, or else the newest backup
   Access access = {};
   Timestamp now = kLatest;  // by this machine's clock
   // A cluster's decimal id or a prefix of it, as `backup list` prints it; empty: the only cluster.
   std::string cluster = {};
+  // A time of day, in milliseconds since 1970. Its moment lies a little earlier. A backup between the two
+  // has no later write either, and replaces the moment. So a backup's printed time names that backup.
+  std::optional<int64_t> time_ms = {};
 };
 
 struct Chosen {

@@ -58,6 +58,7 @@ class Taking {
     RETURN_IF_ERROR(prepare(s, aborts_uploads));
     began_ = host_.clock->now();
     ASSIGN_OR_RETURN(const txn::Reply now, call_(s, {.kind = uint8_t(node::kTimestampRequest),
+                                                     .body = std::string(txn::kStrictTimestamp),
                                                      .limit = txn::kClosedTimestamp}));
     summary_.at = now.version;
     RETURN_IF_ERROR(hold(s, summary_, kHoldTime));

@@ -1,6 +1,7 @@
 #include "kahuna/client/keys.h"
 
 #include <algorithm>
+#include <charconv>
 
 #include "kahuna/client/request.h"
 #include "kahuna/txn/timeline.h"
@@ -216,6 +217,32 @@ void list(Client& client, std::string_view prefix, ListOptions options,
 void now(Client& client, std::optional<Duration> timeout, Callback<void(Result<Timestamp>)> done) {
   client.ask({.kind = kTimestamp, .timeout = timeout, .limit = txn::kClosedTimestamp},
              as_timestamp(std::move(done)));
+}
+
+void strict_now(Client& client, std::optional<Duration> timeout,
+                Callback<void(Result<Timestamp>)> done) {
+  client.ask({.kind = kTimestamp,
+              .body = std::string(txn::kStrictTimestamp),
+              .timeout = timeout,
+              .limit = txn::kClosedTimestamp},
+             as_timestamp(std::move(done)));
+}
+
+void version_at(Client& client, int64_t millis, std::optional<Duration> timeout,
+                Callback<void(Result<Timestamp>)> done) {
+  client.ask({.kind = kTimestamp,
+              .value = std::to_string(millis),
+              .body = std::string(txn::kTimeOfDay),
+              .timeout = timeout},
+             [millis, done = std::move(done)](Result<Reply> reply) mutable {
+               if (!reply) return done(fail(std::move(reply.error())));
+               const auto now = static_cast<int64_t>(txn::millis_of(reply->version));
+               // An older node sends no value.
+               uint64_t version = txn::version_before(millis < 0 ? now + millis : millis).value();
+               const std::string& text = reply->value;
+               std::from_chars(text.data(), text.data() + text.size(), version);
+               done(Timestamp(version));
+             });
 }
 
 void timestamp(Client& client, std::optional<Duration> timeout,

@@ -106,6 +106,14 @@ void list(Client& client, std::string_view prefix, ListOptions options,
 // The cluster's time: its snapshot has all writes before this call, and none that begins after it.
 // It reads in every partition.
 void now(Client& client, std::optional<Duration> timeout, Callback<void(Result<Timestamp>)> done);
+// As now(), and its snapshot never has a write without one that ended before it began. Take it for a hold
+// or a copy. All writes take a round trip longer meanwhile.
+void strict_now(Client& client, std::optional<Duration> timeout,
+                Callback<void(Result<Timestamp>)> done);
+// The version of a time of day: its snapshot has no write that began after that time. It may lack those of
+// the 150 ms before. `millis` counts from 1970, or back from the present if it is negative.
+void version_at(Client& client, int64_t millis, std::optional<Duration> timeout,
+                Callback<void(Result<Timestamp>)> done);
 // As now(), but needs only the leader of meta. A later write of another client may enter its snapshot.
 void timestamp(Client& client, std::optional<Duration> timeout,
                Callback<void(Result<Timestamp>)> done);

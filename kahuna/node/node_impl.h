@@ -9,6 +9,7 @@
 #include "kahuna/node/clock/horizon.h"
 #include "kahuna/node/clock/oracle.h"
 #include "kahuna/node/clock/prefix_horizons.h"
+#include "kahuna/node/clock/strict_snapshots.h"
 #include "kahuna/node/cluster/partition_map.h"
 #include "kahuna/node/disk_monitor.h"
 #include "kahuna/node/loops/local_meta.h"
@@ -210,6 +211,7 @@ class NodeImpl final : public Node,
   Peers peers_;
   Oracle oracle_;
   Horizon horizon_;
+  StrictSnapshots strict_snapshots_{host_, service_};
   PrefixHorizons prefix_horizons_{*host_.clock, meta_, *options_.limits.retention,
                                   [this] { return shared_.high_water.version(); },
                                   [this](Time until) { request_timestamp(until); }};

@@ -14,6 +14,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <string_view>
 
 #include "runtime/ids.h"
 #include "runtime/levels.h"
@@ -46,6 +47,20 @@ constexpr Timestamp last_version_after(Timestamp known,
 // The `limit` of a request for a *closed* timestamp: every later write, in any partition, gets a
 // higher version. An older node ignores it.
 inline constexpr uint32_t kClosedTimestamp = 2;
+// With this body that request asks for a *strict* one (node/clock/strict_snapshots.h). Below
+// kWriteBarrierLevel it is only closed.
+inline constexpr std::string_view kStrictTimestamp = "strict";
+// With this body it asks for the version of a time of day (node/clock/calendar.h). Its value has decimal
+// milliseconds: since 1970, or negative and before the present. The response's value has the decimal
+// version, except from an older node.
+inline constexpr std::string_view kTimeOfDay = "time of day";
+
+// A write's version may be that much older than the write (TSP3 of node/clock/timestamps.h).
+inline constexpr Duration kVersionLag = Duration::millis(150);
+// A version below those of all writes that begin after that time of day, in milliseconds since 1970.
+constexpr Timestamp version_before(int64_t millis) {
+  return timestamp_of(static_cast<uint64_t>(std::max<int64_t>(millis - kVersionLag.millis(), 1)));
+}
 
 class Timeline {
  public:

@@ -156,12 +156,11 @@ void KeyModel::end_lease() {
     test_.expect_equal(revoked, lease.alive, "whether a lease is revoked");
   }
   lease.alive = false;
-  // Its keys may still be there, but it is over.
   if (test_.random().chance(1, 2))
     test_.expect(!renew_for(test_, id, std::nullopt), "an ended lease is not renewed");
   for (auto& each : keys_) {
     if (each.second.lease != id) continue;
-    test_.await_end(test_.deadline({}), [&] { return get(each.first).has_value(); });
+    test_.expect(!get(each.first), "the keys of a lease are gone before its end is reported");
     note_end(each.second, client::Event::What::kDelete, sent_at);
   }
 }

@@ -7,7 +7,9 @@
 #include "kahuna/client/locks.h"
 #include "kahuna/client/sequences.h"
 #include "kahuna/client/transactions.h"
+#include "kahuna/node/api/reports.h"
 #include "runtime/probe.h"
+#include "schemas/kinds_generated.h"
 #include "sim/models/model_test.h"
 
 namespace kahuna::sim {
@@ -189,6 +191,49 @@ class LimitModel {
     hold({});
   }
 
+  // The cluster may be idle meanwhile, and need not have compacted.
+  void read_a_deleted_value() {
+    const std::string name = bucket_ + "-deleted";
+    const auto put_value = [&](const std::string& value) {
+      return test_.call<client::WriteReply>(
+          "put " + name, [&](auto done) { test_.client().set(name, value, {}, std::move(done)); });
+    };
+    const client::WriteReply written = put_value("secret");
+    test_.call<client::WriteReply>(
+        "delete " + name, [&](auto done) { test_.client().remove(name, {}, std::move(done)); });
+    const uint64_t deleted_ms = client::millis_of(test_.timestamp());
+    // The grace of reads, the age of a node's timestamp, and its way there.
+    const Duration kept = test_.limits().retention + Duration::seconds(4);
+    test_.sleep(kept - Duration::seconds(2));
+    const bool was_held = has_holds();
+    test_.sleep(Duration::millis(2'500));
+    if (test_.random().chance(1, 2)) put_value("next");
+    if (was_held || has_holds() ||
+        std::cmp_less(client::millis_of(test_.timestamp()) - deleted_ms, kept.millis()))
+      return;
+    const auto versions = test_.call<std::vector<client::Version>>(
+        "history " + name,
+        [&](auto done) { client::history(test_.client(), name, {}, 8, {}, std::move(done)); });
+    test_.expect(
+        std::ranges::none_of(versions, [](auto& row) { return row.value.value == "secret"; }),
+        "the history has no value that was deleted before the retention");
+    const auto past =
+        test_.attempt<std::optional<client::Found>>("get it as it was", [&](auto done) {
+          client::read(test_.client(), name, {.revision = written.revision}, std::move(done));
+        });
+    test_.expect(!past || !*past || (*past)->value.value != "secret",
+                 "a value that was deleted before the retention has no revision");
+    if (test_.going()) SOMETIMES(sim_model_outwaits_the_retention);
+  }
+
+  bool has_holds() {
+    const auto holds = test_.call<client::Reply>("list the holds", [&](auto done) {
+      test_.client().ask({.kind = uint8_t(wire::RequestKind::Hold), .limit = node::kListHolds},
+                         std::move(done));
+    });
+    return holds.body.contains("version");
+  }
+
   void read_all() {
     Txn txn(test_.client(), {});
     scan(txn, {}, test_.random().chance(1, 2) ? "/" : "");
@@ -270,6 +315,9 @@ void test_limits(ModelTest& test) {
       !test.state().workload.may_lack(kBodiesLevel) &&
       test.limits().forget_after > Duration::seconds(600))
     model.read_past_the_retention();
+  if (test.limits().retention < Duration::seconds(5) && test.is_healed() &&
+      !test.state().workload.may_lack(kWriteBarrierLevel))
+    model.read_a_deleted_value();
   const uint64_t dice = random.below(16);
   if (dice < 5) model.read_many_ranges();
   model.read_all();

@@ -44,7 +44,7 @@ class BackupsGenerator final : public Generator {
     }
     walk->request.bytes = draws.chance(1, 3) ? 100 : 4000;
     walk->number = issuer_.begin(operation(key, arrival, Function::kScan));
-    client::now(issuer_.client(), std::nullopt, [this, walk](Result<Timestamp> now) {
+    client::strict_now(issuer_.client(), std::nullopt, [this, walk](Result<Timestamp> now) {
       if (!now) return issuer_.fail(walk->number, now.error());
       walk->at = *now;
       next_page(walk);

@@ -1,5 +1,5 @@
 // Clients grant, renew and revoke leases, and write keys under them. No key may expire before its
-// lease. Renewals stop at the end of a run. All keys must expire then, however writes raced with the
+// lease, or outlive a reply that reports its end. Renewals stop at the end of a run. All keys must expire then, however writes raced with the
 // ends of leases.
 
 #include "kahuna/client/leases.h"
@@ -130,6 +130,30 @@ std::optional<Anomaly> use_after_revocation(const History& history, const Operat
   return std::nullopt;
 }
 
+// A revocation reports the end with either answer, and a renewal by its refusal.
+std::optional<Anomaly> key_after_reported_end(const History& history,
+                                              const Operations& operations) {
+  std::map<std::string, const Operation*> ends;  // by lease: the first report
+  std::map<int64_t, std::string> leases;         // by value
+  for (const Operation* op : operations) {
+    if (op->function == Function::kWrite)
+      leases[op->value] = client::lease_name(static_cast<uint64_t>(op->argument));
+    if (!op->is_ok() || (op->function != Function::kDelete &&
+                         (op->function != Function::kExists || op->reply.done)))
+      continue;
+    const Operation*& first = ends.try_emplace(history.text(op->key), op).first->second;
+    if (op->completed < first->completed) first = op;
+  }
+  for (const Operation* read : operations) {
+    if (read->function != Function::kRead || !read->is_ok() || !read->reply.done) continue;
+    const auto end = ends.find(leases[read->reply.value]);
+    if (end != ends.end() && end->second->completed < read->invoked)
+      return Anomaly{fmt::format("lease {}: a key outlives the report of its end", end->first),
+                     end->second, read};
+  }
+  return std::nullopt;
+}
+
 // Null: another write may have come in between.
 const Operation* last_write(const Operations& writes, const Operation& read) {
   const Operation* last = nullptr;
@@ -166,6 +190,8 @@ bool lives(const Operations& lease, const Operation& read) {
 Judgement check_leases(const History& history, const Family* family) {
   const Operations all = operations_of(history, family);
   if (const auto anomaly = use_after_revocation(history, all))
+    return check_result_of(history, all.size(), "lease", anomaly);
+  if (const auto anomaly = key_after_reported_end(history, all))
     return check_result_of(history, all.size(), "lease", anomaly);
   std::map<std::string, Operations> leases;
   for (const Operation* op : all)

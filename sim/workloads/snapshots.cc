@@ -16,6 +16,8 @@ namespace {
 
 constexpr uint64_t kSnapshotKeys = 6;
 constexpr size_t kTimesKept = 8;
+// The arguments of a request for a timestamp; 0 is now(). An open one tells no partition of itself.
+constexpr int64_t kIsStrict = 1, kIsOpen = 2;
 
 // kWrite and kDelete change a key. kExists requests a timestamp, and kRead reads
 // at the time in its argument.
@@ -27,7 +29,8 @@ class SnapshotsGenerator final : public Generator {
     RandomStream& draws = issuer_.draws();
     const std::string key =
         fmt::format("snap{}/k", draws.chance(1, 2) ? 0 : draws.below(kSnapshotKeys));
-    const uint64_t dice = draws.below(10);
+    const uint64_t dice = draws.below(13);
+    if (dice >= 10) return request_open_time(key, arrival);
     if (dice < 3) return write(key, arrival, draws.chance(1, 5));
     if (dice < 5) return request_time(key, arrival);
     const std::vector<Timestamp>& times = issuer_.state().times;
@@ -50,14 +53,28 @@ class SnapshotsGenerator final : public Generator {
   }
 
   void request_time(const std::string& key, uint64_t arrival) {
-    const OperationNumber number = issuer_.begin(operation(key, arrival, Function::kExists));
-    client::now(issuer_.client(), std::nullopt, [this, number](Result<Timestamp> now) {
+    Operation op = operation(key, arrival, Function::kExists);
+    const bool is_strict =
+        !issuer_.state().workload.may_lack(kWriteBarrierLevel) && issuer_.draws().chance(1, 2);
+    op.argument = is_strict ? kIsStrict : 0;
+    const OperationNumber number = issuer_.begin(op);
+    const auto request = is_strict ? client::strict_now : client::now;
+    request(issuer_.client(), std::nullopt, [this, number](Result<Timestamp> now) {
       if (!now) return issuer_.fail(number, now.error());
       std::vector<Timestamp>& times = issuer_.state().times;
       times.push_back(*now);
       if (times.size() > kTimesKept) times.erase(times.begin());
       issuer_.end(number, {.done = true, .version = now->value()});
     });
+  }
+
+  // It proves that later writes begin after all lower timestamps were issued.
+  void request_open_time(const std::string& key, uint64_t arrival) {
+    Operation op = operation(key, arrival, Function::kExists);
+    op.argument = kIsOpen;
+    client::timestamp(issuer_.client(), std::nullopt, record(issuer_.begin(op), [](Timestamp now) {
+                        return Reply{.done = true, .version = now.value()};
+                      }));
   }
 
   void begin_read(const std::string& key, uint64_t arrival, Timestamp at, Issuer::Done done) {
@@ -112,6 +129,26 @@ std::optional<Anomaly> check_snapshot_key(const Operations& operations) {
   return std::nullopt;
 }
 
+// No write enters a strict snapshot after any client has got a version above it.
+std::optional<Anomaly> check_strict_snapshots(
+    const Operations& operations, const std::map<const Operation*, const Operation*>& before) {
+  std::map<uint64_t, const Operation*> snapshots;
+  for (const Operation* op : operations)
+    if (op->function == Function::kExists && op->argument == kIsStrict)
+      snapshots.emplace(op->reply.version, op);
+  for (const Operation* write : operations) {
+    const Operation* earlier = before.at(write);
+    const auto snapshot = snapshots.lower_bound(write->reply.version);
+    if (write->writes && earlier && snapshot != snapshots.end() &&
+        snapshot->first < earlier->reply.version)
+      return Anomaly{
+          fmt::format("the strict snapshot {} has a write, and lacks an earlier operation",
+                      snapshot->first),
+          write, earlier};
+  }
+  return std::nullopt;
+}
+
 // A timestamp is above the versions of all writes that ended before its request, and below those
 // of all writes that begin after its reply.
 std::optional<Anomaly> check_timestamps(Operations operations) {
@@ -136,11 +173,12 @@ std::optional<Anomaly> check_timestamps(Operations operations) {
       return Anomaly{"time goes back", op, before[op]};
     if (closed_before[op] && op->reply.version <= closed_before[op]->reply.version)
       return Anomaly{"a write has entered an earlier snapshot", op, closed_before[op]};
-    if (op->function == Function::kExists && (!closed || op->reply.version > closed->reply.version))
+    if (op->function == Function::kExists && op->argument != kIsOpen &&
+        (!closed || op->reply.version > closed->reply.version))
       closed = op;
     if (!highest || op->reply.version > highest->reply.version) highest = op;
   }
-  return std::nullopt;
+  return check_strict_snapshots(operations, before);
 }
 
 Judgement check_snapshots(const History& history, const Family* family) {

@@ -219,10 +219,10 @@ Judgement check_watches(const History& history, const Family* family) {
 
 bool may_have_lost_events() {
   constexpr std::string_view kLosses[] = {
-      "events_dropped",         "events_exceed_the_budget",         "stored_events_are_unreadable",
-      "engine_is_rebuilt",      "replica_starts_with_a_faulty_log", "sim_engine_has_lost_a_state",
-      "sim_node_was_wiped",     "sim_node_was_rolled_back",         "sim_member_removed",
-      "merge_outruns_its_flush"};
+      "events_dropped",          "events_exceed_the_budget",         "stored_events_are_unreadable",
+      "engine_is_rebuilt",       "replica_starts_with_a_faulty_log", "sim_engine_has_lost_a_state",
+      "sim_node_was_wiped",      "sim_node_was_rolled_back",         "sim_member_removed",
+      "merge_outruns_its_flush", "events_are_beyond_the_retention"};
   for (const ProbeSite* site = first_probe_site(); site; site = site->next)
     if (site->hits > 0 && std::ranges::count(kLosses, site->name) > 0) return true;
   return false;

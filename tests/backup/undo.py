@@ -2,6 +2,7 @@
 """`kahuna undo` on real servers. UNDO_KEYS sets the size of the large test, whose prefix has a tenth of all keys."""
 
 import concurrent.futures
+import datetime
 import json
 import os
 import pathlib
@@ -46,6 +47,22 @@ class Undo(unittest.TestCase):
         return {
             name: count for name, count in self.cluster.json("undo", *words).items() if count and isinstance(count, int)
         }
+
+    def test_a_time_of_day_has_no_write_that_began_after_it(self) -> None:
+        self.start()
+        self.cluster.run("put", "a/0", "right")
+        self.cluster.run("backup", self.backups, "--keep-history=1h")
+        with kahuna.Client(self.cluster.endpoints(), timeout=60) as db:
+            db.put("a/1", "right")
+            time.sleep(0.25)
+            moment = datetime.datetime.now(datetime.timezone.utc).isoformat(timespec="milliseconds")
+            db.put("a/0", "wrong")
+        self.cluster.run("backup", self.backups)
+        self.assertEqual(self.export("a/", "--as-of", moment)["a/0"]["value"], "right")
+        for source in [], ["--from", self.backups]:
+            self.assertEqual(self.undo("a/0", "--as-of", moment, *source), {"changed": 1, "writes": 1})
+            self.assertEqual(self.export("a/")["a/0"]["value"], "right")
+            self.cluster.run("put", "a/0", "wrong")
 
     def test_a_prefix_comes_back_and_a_watcher_follows(self) -> None:
         self.start()

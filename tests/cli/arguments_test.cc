@@ -169,8 +169,8 @@ TEST(Arguments, DurationsAreReadAsPeopleWriteThem) {
   for (const char* text :
        {"", "s", "-1s", "1M", "1h30", "1 2", "1,5s", "nan", "inf", "0.1ms", "9999w"})
     EXPECT_FALSE(parse_duration(text)) << text;
-  EXPECT_EQ(read_moment("", "2026-12-21 09:30:00 +0100")->at,
-            read_moment("", "2026-12-21 08:30 UTC")->at);
+  EXPECT_EQ(read_moment("", "2026-12-21 09:30:00 +0100")->wall_ms,
+            read_moment("", "2026-12-21 08:30 UTC")->wall_ms);
   EXPECT_FALSE(read_moment("", "2026-12-21T-1:30"));
 }
 

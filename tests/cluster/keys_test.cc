@@ -124,8 +124,10 @@ TEST(Keys, WereAbsentBeforeAClusterThatIsYoungerThanItsRetention) {
   cluster.start_all();
   ASSERT_TRUE(cluster.await_ready()) << cluster.log(0);
   ASSERT_EQ(cluster.run({"put", "price", "10"}).status, 0);
-  const Ran past = cluster.run({"get", "price", "--as-of", "1d"});
+  const Ran past = cluster.run({"get", "price", "--as-of", "9m"});
   EXPECT_EQ(past.status, 1) << past.err;
+  const Ran beyond = cluster.run({"get", "price", "--as-of", "1d"});
+  EXPECT_NE(beyond.err.find("not kept any more"), std::string::npos) << beyond.err;
 }
 
 TEST_F(SharedKeys, ManyAreEvaluatedIndependently) {

@@ -39,7 +39,7 @@ class EventLogTest : public testing::Test {
   std::shared_ptr<Reported> watch(std::string key, bool prefix, Index position,
                                   Duration wait = Duration::seconds(10)) {
     auto reported = std::make_shared<Reported>();
-    WatchQuery query{.key = std::move(key), .prefix = prefix, .wait = wait};
+    WatchQuery query{.key = std::move(key), .prefix = prefix, .wait = wait, .kept = kept_};
     query.parts[kPartition];
     query.positions[kPartition] = position;
     log_->watch(++watches_, std::move(query), [reported](const WatchAnswer& answer) {
@@ -75,6 +75,7 @@ class EventLogTest : public testing::Test {
   partition::TestReplica replica_;
   std::unique_ptr<EventLog> log_;
   uint64_t sequence_ = 0, watches_ = 0;
+  partition::KeptValues kept_;
 };
 
 TEST_F(EventLogTest, ReportsLaterEventsAndThenWaits) {
@@ -209,6 +210,26 @@ TEST_F(EventLogTest, TakesMalformedRowsForAGap) {
   save();
   restart(1'000'000);
   EXPECT_EQ(watch("k", false, last)->events, Events{"Put k 3"});
+}
+
+TEST_F(EventLogTest, ShowsNoValueThatTheRetentionHasEnded) {
+  begin(1 << 20);
+  put("secret");
+  apply(partition::delete_command("secret", 0));
+  for (const char* key : {"twice", "twice", "thrice", "thrice", "thrice"}) put(key);
+  kept_.rules = std::make_shared<partition::RetentionRules>(
+      partition::RetentionRule{.retention_ms = 1000, .revisions = 2},
+      std::vector<partition::RetentionRule>());
+  kept_.now_ms = 1000;
+  EXPECT_EQ(watch("secret", false, Index())->events.size(), 2U);
+  kept_.now_ms = 1001;
+  for (const char* key : {"secret", "thrice"}) {
+    const auto reported = watch(key, false, Index());
+    EXPECT_TRUE(reported->compacted && reported->events.empty()) << key;
+  }
+  EXPECT_EQ(watch("twice", false, Index())->events.size(), 2U);
+  kept_.lowest_held = Timestamp(4);
+  EXPECT_EQ(watch("secret", false, Index())->events.size(), 2U);
 }
 
 }  // namespace

@@ -13,7 +13,8 @@ namespace {
 TEST(LeaseKeys, ALeaseThatIsFullOfFormerKeysTakesAnother) {
   TxnNode node;
   node::Router router(node.host(), node.service());
-  const node::LeaseKeys keys(node.host(), node.fibers(), router, node.service());
+  node::Leases ends(node.host(), router, node.service());
+  const node::LeaseKeys keys(node.host(), node.fibers(), router, node.service(), ends);
   const std::string lease = partition::lease_name(99);
   const auto command = [&](partition::RequestKind kind, auto make) {
     OperationId id = TxnNode::next_id();

@@ -49,6 +49,15 @@ class PrefixRetention : public testing::Test {
     if (found) return *found ? "value" : "absent";
     return found.error().reason == Reason::kVersionsNotKept ? "refused" : found.error().text;
   }
+  // No compaction runs.
+  void let_reads_reach(uint64_t millis, Timestamp held = kLatest) {
+    shared_->advance(at_ms(millis + SharedRetention::kGraceMs), held,
+                     now_ = now_ + Duration::seconds(1));
+  }
+  size_t values_in_history(const std::string& key) {
+    return std::ranges::count(replica_.machine().history(key, Revision(INT64_MAX), 100).value(),
+                              true, &Version::alive);
+  }
   uint64_t history_bytes(const std::string& key, uint64_t millis) {
     const HeadCache none(HeadPool::Limits{.entries = 1});
     return KeptHistory(replica_.engine(), none, {.retention = shared_}, kFirstMs + millis)
@@ -60,7 +69,53 @@ class PrefixRetention : public testing::Test {
       std::make_shared<SharedRetention>(RetentionRule{.retention_ms = 600'000, .revisions = 16});
   TestReplica replica_{whole_space(), {.retention = shared_}};
   uint64_t sequence_ = 0;
+  Time now_;
 };
+
+TEST_F(PrefixRetention, ADeletedValueLeavesTheHistoryInTimeAndNeverReturns) {
+  put("secret", 100);
+  apply(delete_command("secret", ++sequence_), 200);
+  let_reads_reach(600'100);
+  EXPECT_EQ(values_in_history("secret"), 1U);
+  let_reads_reach(600'300, /*held=*/at_ms(150));
+  EXPECT_EQ(values_in_history("secret"), 1U);
+  let_reads_reach(600'400);
+  EXPECT_EQ(values_in_history("secret"), 0U);
+  EXPECT_EQ(shared_->horizon(), at_ms(400));
+  put("secret", 600'500);
+  EXPECT_EQ(values_in_history("secret"), 1U);
+}
+
+TEST_F(PrefixRetention, ReadsApplyTheRuleOfAPrefixBeforeAnyCompaction) {
+  for (const uint64_t millis : {100, 200, 300})
+    for (const char* key : {"few/a", "other/a"}) put(key, millis);
+  let_reads_reach(1100);
+  EXPECT_EQ(read("few/a", 150), "value");
+  let_reads_reach(5000);
+  let_reads_reach(6000, /*held=*/at_ms(150));  // too late
+  EXPECT_EQ(read("few/a", 150), "refused");
+  EXPECT_EQ(read("few/a", 250), "value");
+  EXPECT_EQ(read("other/a", 150), "value");
+  EXPECT_EQ(values_in_history("few/a"), 2U);
+  EXPECT_EQ(values_in_history("other/a"), 3U);
+  EXPECT_FALSE(replica_.machine().scan({.bucket = "few", .limit = 10, .at = at_ms(150)}));
+  const std::string from(user_positions());
+  EXPECT_FALSE(dump_page(replica_.machine(), {.from = from}, at_ms(150)));
+  const auto page =
+      dump_page(replica_.machine(), {.from = from, .shows_markers = true}, at_ms(150));
+  const auto is_dropped = [](const auto& row) {
+    return is_marker(row.second.fields, row.second.value);
+  };
+  EXPECT_EQ(std::ranges::count_if(page.value().records().value(), is_dropped), 1);
+}
+
+TEST_F(PrefixRetention, OnlyAReadThatMayHaveOutlastedTheRetentionNeedsANewTimestamp) {
+  EXPECT_TRUE(shared_->is_outdated(at_ms(100), now_));
+  let_reads_reach(1000);
+  EXPECT_FALSE(shared_->is_outdated(Timestamp(), now_ + Duration::millis(900)));
+  EXPECT_TRUE(shared_->is_outdated(at_ms(9'000), now_ + Duration::seconds(10)));
+  EXPECT_FALSE(shared_->is_outdated(at_ms(11'000), now_ + Duration::seconds(10)));
+}
 
 TEST_F(PrefixRetention, DropsAValueOnlyAfterItsRetentionAndThenRefusesItsReads) {
   put("cache/a", 100);

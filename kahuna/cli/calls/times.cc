@@ -92,8 +92,7 @@ Result<Moment> read_moment(std::string_view name, std::string_view text) {
   if (!number) {
     if (text.ends_with(" ago")) text.remove_suffix(4);
     if (const auto ago = parse_duration(text)) return Moment{.ago = ago};
-    if (const auto millis = date_of(text); millis && *millis >= 0)
-      return Moment{.at = client::timestamp_of(static_cast<uint64_t>(*millis))};
+    if (const auto millis = date_of(text); millis && *millis >= 0) return Moment{.wall_ms = millis};
   }
   return fail(ErrorCode::kInvalid,
               fmt::format("{}: '{}' is no time; write how long ago (10m), a time "
@@ -104,14 +103,17 @@ Result<Moment> read_moment(std::string_view name, std::string_view text) {
 Result<Timestamp> resolve(World& world, client::Client& client, const std::string& moment) {
   if (moment.empty()) return kLatest;
   ASSIGN_OR_RETURN(const Moment read, read_moment("--as-of", moment));
-  if (!read.ago) return read.at;
-  // Versions lag behind the clock, so a later write could still enter a recent moment.
-  const auto request = *read.ago < Duration::seconds(1) ? client::now : client::timestamp;
-  ASSIGN_OR_RETURN(const Timestamp now, ask<Timestamp>(world, client, request, std::nullopt));
-  const uint64_t millis = client::millis_of(now);
-  const auto ago = static_cast<uint64_t>(read.ago->nanos() / 1'000'000);
-  if (ago == 0) return now;
-  return client::timestamp_of(millis > ago ? millis - ago : 0);
+  if (read.at) return read.at;
+  if (read.wall_ms)
+    return ask<Timestamp>(world, client, client::version_at, *read.wall_ms, std::nullopt);
+  if (read.ago->millis() == 0)
+    return ask<Timestamp>(world, client, client::strict_now, std::nullopt);
+  // The length counts from this call, however long the connection or an election takes.
+  const Clock& clock = *world.host().clock;
+  const Time called = clock.now();
+  RETURN_IF_ERROR(ask<Timestamp>(world, client, client::timestamp, std::nullopt));
+  const Duration ago = *read.ago + (clock.now() - called);
+  return ask<Timestamp>(world, client, client::version_at, -ago.millis(), std::nullopt);
 }
 
 std::string time_text(Timestamp version) {

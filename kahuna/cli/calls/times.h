@@ -19,13 +19,15 @@ Result<Duration> read_duration(std::string_view name, std::string_view text);
 // such as +01:00, or a date alone), or a version as --json prints it.
 struct Moment {
   std::optional<Duration> ago;
-  Timestamp at;
+  std::optional<int64_t> wall_ms;  // a time of day, since 1970
+  Timestamp at;                    // a version
 };
 Result<Moment> read_moment(std::string_view name, std::string_view text);
 
 inline constexpr const char* kAsOfHelp =
     "read at this time: 10m (ago), 2026-12-21T08:30:00Z, or a version as --json prints it";
 // Converts `moment` to a version; "" means the latest. Requests the cluster's time if needed.
+// The version of a time has no write that began after it, and "0s" is a strict snapshot.
 Result<Timestamp> resolve(World& world, client::Client& client, const std::string& moment);
 
 // "2026-12-21T08:30:00.123Z"

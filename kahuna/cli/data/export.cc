@@ -60,6 +60,7 @@ class Export final : public Verb {
     catch_up(world);
     client::Options options = client_options(connect);
     options.inspects = true;
+    if (as_of_.empty() && !connect.ephemeral) as_of_ = kPresent;
     const Result<> done = print_all(world, *client::Client::create(world.host(), options));
     if (!done) return failed(incomplete(done.error()), connect);
     if (prefix_.empty()) {
@@ -70,11 +71,17 @@ class Export final : public Verb {
   }
 
  private:
+  static constexpr std::string_view kPresent = "0s";
+
   static Error incomplete(const Error& cause) {
     return {cause.code, cause.reason, "the export is incomplete: " + cause.text};
   }
 
   Result<> print_all(World& world, client::Client& client) {
+    // A listing of the newest state removes the keys that are due, and a snapshot would show them.
+    if (as_of_ == kPresent)
+      RETURN_IF_ERROR(ask<client::Listing>(world, client, client::list, prefix_,
+                                           client::ListOptions{.limit = kKeysAtOnce}));
     ASSIGN_OR_RETURN(Timestamp at, resolve(world, client, as_of_));
     if (format_ == "csv") console::write(kCsvHeader);
     Pager pager(world, client);

@@ -192,10 +192,8 @@ class Restore final : public Founder {
     if (!as_of_.empty()) {
       const Result<Moment> moment = read_moment("--as-of", as_of_);
       if (!moment) return failed(moment.error(), connect);
-      const int64_t ms = now_ms - moment->ago.value_or(Duration()).millis();
-      source_.moment =
-          moment->ago ? client::timestamp_of(uint64_t(std::max<int64_t>(ms, 0))) : moment->at;
-      source_.moment = std::max(source_.moment, Timestamp(1));
+      source_.time_ms = moment->ago ? now_ms - moment->ago->millis() : moment->wall_ms;
+      source_.moment = moment->at;
     }
     const auto founded = backup::restore(source_, target());
     if (!founded) return failed_with_files(founded.error(), connect);

@@ -174,6 +174,7 @@ class Undo final : public Verb {
     if (!as_of_.empty()) {
       ASSIGN_OR_RETURN(const Timestamp at, resolve(world, client, as_of_));
       source_.moment = std::max(at, Timestamp(1));
+      source_.time_ms = read_moment("--as-of", as_of_)->wall_ms;
     }
     ASSIGN_OR_RETURN(source_.now, resolve(world, client, "0s"));
     if (!is_dry_) announce_to_audit_log(world, client, described_);

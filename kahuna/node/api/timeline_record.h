@@ -16,6 +16,9 @@ inline constexpr Duration kTimestampFreshness = Duration::millis(100);
 
 // The `limit` of a request for a new leader's first timestamp.
 inline constexpr uint32_t kAfterElection = 1;
+// The body of a request for a timestamp that reports writes which have gone on without one
+// (clock/calendar.h). Its value has the decimal version that their node knew.
+inline constexpr std::string_view kUndatedWrites = "undated writes";
 
 // Parses a decimal number. Returns 0 for other text.
 inline Timestamp read_timestamp(std::string_view text) {

@@ -3,6 +3,7 @@
 #include <sstream>
 
 #include "kahuna/access/admin_command.h"
+#include "kahuna/node/api/timeline_record.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/partition/state/steps.h"
@@ -165,7 +166,10 @@ Result<> authorize(Caller& caller, const Handlers& handlers, const Request& requ
   using enum partition::Permission;
   const std::string& key = request.command.key;
   switch (handlers.permission_of(request.kind())) {
-    case kSignedIn: return caller.may_enter();
+    case kSignedIn:
+      // That report moves the times of day of all clients.
+      if (request.command.body == kUndatedWrites) return caller.may_all(Right::kAdmin, "");
+      return caller.may_enter();
     case kReadKey: return rights::on_read(caller, request);
     case kWriteKey: return caller.may(Right::kWrite, key);
     case kAdminKey: return caller.may(Right::kAdmin, key);

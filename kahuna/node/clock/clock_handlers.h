@@ -1,12 +1,17 @@
 // The handlers of the two requests to the cluster's clock: for a timestamp, and for a hold on a snapshot.
 #pragma once
 
+#include <algorithm>
+#include <charconv>
 #include <functional>
+#include <memory>
 #include <utility>
 
 #include "kahuna/node/api/reports.h"
+#include "kahuna/node/clock/calendar.h"
 #include "kahuna/node/clock/horizon.h"
 #include "kahuna/node/clock/oracle.h"
+#include "kahuna/node/clock/strict_snapshots.h"
 #include "kahuna/node/routing/service.h"
 #include "kahuna/txn/timeline.h"
 #include "schemas/body.h"
@@ -35,28 +40,57 @@ inline Respond closing_first(Service& service, Duration timeout, Respond done) {
   };
 }
 
+inline int64_t agreed_millis(Service& service) {
+  return (service.agreed_clock().wall() - WallTime()).millis();
+}
+
+// Adds the version of a time of day to the response (txn::kTimeOfDay).
+inline Respond converting_time(Service& service, const Calendar& calendar, std::string_view time,
+                               Respond done) {
+  constexpr int64_t kMillisMax = int64_t{1} << 47;
+  int64_t millis = 0;
+  std::from_chars(time.data(), time.data() + time.size(), millis);
+  return [&calendar, millis = std::clamp(millis, -kMillisMax, kMillisMax),
+          wall_ms = agreed_millis(service), done = std::move(done)](Response&& issued) mutable {
+    if (issued.ok())
+      issued.value = std::to_string(calendar.version_at(millis, wall_ms, issued.version).value());
+    done(std::move(issued));
+  };
+}
+
 // All outlive the service's last request.
 inline void add_clock_handlers(Service& service, Oracle& oracle, Horizon& horizon,
-                               std::function<bool()> has_timeline) {
-  auto issue = [&, has_timeline = std::move(has_timeline)](Call&& call) {
+                               StrictSnapshots& snapshots, std::function<bool()> has_timeline) {
+  auto issue = [&, calendar = std::make_shared<Calendar>(),
+                has_timeline = std::move(has_timeline)](Call&& call) {
     if (!has_timeline())
       return call.done({.error = {ErrorCode::kUnavailable,
                                   "this cluster has no timeline yet: it will once all of its "
                                   "members run a version that knows of it"}});
+    const partition::Command& command = call.request.command;
+    if (command.body == txn::kStrictTimestamp && service.view().level() >= kWriteBarrierLevel)
+      return snapshots.serve(call.request.timeout * 9 / 10, std::move(call.done));
+    if (command.body == kUndatedWrites)
+      calendar->note_undated(read_timestamp(command.value), agreed_millis(service));
+    if (command.body == txn::kTimeOfDay)
+      call.done = converting_time(service, *calendar, command.value, std::move(call.done));
     if (call.request.limit == txn::kClosedTimestamp)
       call.done = closing_first(service, call.request.timeout * 9 / 10, std::move(call.done));
     // An older member does not mark its requests.
     const bool after_election =
         call.request.limit == kAfterElection || service.view().level() < kQueueLevel;
-    oracle.issue(
-        service.view().marks().version, call.request.confirmation,
-        [&oracle, &horizon, after_election,
-         done = std::move(call.done)](Result<Timestamp> issued) mutable {
-          if (!issued) return done({.error = std::move(issued.error())});
-          if (after_election) oracle.note_election(*issued);
-          horizon.move(*issued);
-          done({.answer = Answer::kDone, .version = *issued, .at = oracle.last_election()});
-        });
+    oracle.issue(service.view().marks().version, call.request.confirmation,
+                 [&service, &oracle, &horizon, &calendar = *calendar, after_election,
+                  done = std::move(call.done)](Result<Timestamp> issued) mutable {
+                   if (!issued) return done({.error = std::move(issued.error())});
+                   if (after_election) oracle.note_election(*issued);
+                   horizon.move(*issued);
+                   calendar.note(agreed_millis(service), *issued);
+                   done({.answer = Answer::kDone,
+                         .version = *issued,
+                         .at = oracle.last_election(),
+                         .age = horizon.held_from()});
+                 });
   };
   auto hold = [&](Call&& call) {
     if (call.request.limit != kListHolds || !call.request.argument().empty())

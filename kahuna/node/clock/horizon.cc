@@ -82,6 +82,16 @@ std::optional<Timestamp> Horizon::lowest_held() const {
   return lowest;
 }
 
+Timestamp Horizon::held_from() {
+  if (!meta_.state()) return {};
+  if (const Index applied = meta_.state()->applied().index; applied != held_from_as_of_) {
+    const std::optional<Timestamp> lowest = lowest_held();
+    held_from_ = lowest ? std::max(*lowest, recorded()) : recorded();
+    if (lowest) held_from_as_of_ = applied;
+  }
+  return held_from_;
+}
+
 void Horizon::move(Timestamp now) {
   update();
   if (moving_ || !meta_.leads()) return;

@@ -54,6 +54,9 @@ class Horizon {
   void update();
   // On the leader of meta: a timestamp was issued.
   void move(Timestamp now);
+  // On the leader of meta: holds keep the versions since this one readable. kLatest: there
+  // is no hold. A hold of a time below the horizon revives nothing.
+  Timestamp held_from();
   // On the leader of meta: the write for a request for a hold.
   Result<partition::Command> hold_command(const Request& request, SemanticLevel level) const;
   // On the leader of meta: all holds, as the report of `kahuna holds`.
@@ -72,6 +75,8 @@ class Horizon {
   engine::Engine* engine_ = nullptr;
   Timestamp next_;    // recorded, and not used yet
   Index next_since_;  // meta's applied index at that moment
+  Timestamp held_from_;
+  Index held_from_as_of_;  // meta's applied index
   OperationIds ids_;
   bool moving_ = false;
   Clock& clock_;

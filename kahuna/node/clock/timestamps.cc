@@ -51,14 +51,21 @@ void Timestamps::keep_fresh() {
 
 // A write does not pass those that wait.
 bool Timestamps::is_fresh() const {
+  if (barrier_.delays_writes()) return false;
   return (writes_.empty() && host_.clock->now() < freshness_->stale_at.load()) || !has_timeline_();
 }
 
 void Timestamps::freshen(Callback<void()> done) {
+  if (barrier_.delays_writes())
+    return barrier_.wait([this, done = std::move(done)]() mutable {
+      let_writes_go();  // they came first
+      done();
+    });
   writes_.push_back(std::move(done));
   if (writes_timer_.is_pending()) return;
-  writes_timer_.start_after(kWriteWaits, [this] {
+  writes_timer_.start_after(freshness_->is_kept ? kWriteWaits : kFirstWriteWaits, [this] {
     freshness_->stale_at = host_.clock->now() + kUnanswered;
+    if (!undated_since_) undated_since_ = service_.view().marks().version;
     let_writes_go();
   });
   request([this](Timestamp) { let_writes_go(); }, Time::max());
@@ -113,7 +120,17 @@ void Timestamps::on_answer(uint64_t question, const Response& response) {
   service_.hear(HighWaterMarks{.version = response.version});
   if (response.at) service_.observe_span({.after = response.at, .until = response.version});
   freshness_->stale_at = host_.clock->now() + kStale;
+  // An older oracle reports no hold, and its 0 keeps everything readable.
+  if (const auto& retention = service_.options().limits.retention)
+    retention->advance(response.version, response.age, host_.clock->now());
   if (!waiting_.empty() && !timer_.is_pending()) attempt();
+  if (const Timestamp since = std::exchange(undated_since_, {}); since > kTimelineBegins) {
+    SOMETIMES(undated_writes_are_reported);
+    service_.ask({.command = {.kind = kTimestampRequest,
+                              .value = std::to_string(since.value()),
+                              .body = std::string(kUndatedWrites)}},
+                 [](Response&&) {});
+  }
   for (Waiter& waiter : waiters) waiter.done(response.version);
 }
 

@@ -6,9 +6,11 @@
 //        leads would stall;
 //   TSP3 a node that writes fetches a timestamp every kTimestampFreshness, so that versions follow the time of
 //        day that closely. A write without a fresh one waits for it, but at most kWriteWaits: writes do not
-//        depend on meta's leader;
+//        depend on meta's leader. The first one after a long pause would be dated back by all of it, so that
+//        one waits for kFirstWriteWaits;
 //   TSP4 one loop goes on fetching them for Options::keep_fresh after the node's last write. So a write after a
-//        shorter pause does not wait, and an idle node still falls silent.
+//        shorter pause does not wait, and an idle node still falls silent;
+//   TSP5 the oracle learns of writes that have gone on without a fresh timestamp, once it answers again.
 //
 // Lives on one loop.
 #pragma once
@@ -20,7 +22,9 @@
 
 #include "kahuna/node/api/freshness.h"
 #include "kahuna/node/api/timeline_record.h"
+#include "kahuna/node/clock/snapshot_barrier.h"
 #include "kahuna/node/routing/service.h"
+#include "kahuna/txn/timeline.h"
 #include "runtime/backoff.h"
 #include "runtime/fiber.h"
 
@@ -29,7 +33,8 @@ namespace kahuna::node {
 class Timestamps final : public TimeSource {
  public:
   // A timestamp stays fresh for so long. Without one, writes wait for kWriteWaits once in kUnanswered.
-  static constexpr Duration kStale = Duration::millis(150), kWriteWaits = Duration::millis(100);
+  static constexpr Duration kStale = txn::kVersionLag, kWriteWaits = Duration::millis(100);
+  static constexpr Duration kFirstWriteWaits = Duration::millis(500);
   static constexpr Duration kUnanswered = Duration::seconds(1);
   static constexpr Duration kPauseMin = Duration::millis(2), kPauseMax = Duration::millis(50);
   static constexpr Duration kTimeout = Duration::millis(500);  // then another node is tried
@@ -65,7 +70,10 @@ class Timestamps final : public TimeSource {
   void share(std::shared_ptr<Freshness> freshness) { freshness_ = std::move(freshness); }
   // Another node leads meta.
   void look_again();
-  size_t waiters() const { return waiting_.size() + in_flight_.size() + writes_.size(); }
+  SnapshotBarrier& barrier() { return barrier_; }
+  size_t waiters() const {
+    return waiting_.size() + in_flight_.size() + writes_.size() + barrier_.waiters();
+  }
 
  private:
   void keep_fresh();
@@ -95,7 +103,9 @@ class Timestamps final : public TimeSource {
   bool is_refreshing_ = false;  // a request of keep_fresh() is open
   Timer refresh_timer_{*host_.clock};
   std::vector<Callback<void()>> writes_;  // that wait
+  Timestamp undated_since_;               // TSP5; 0: there is nothing to report
   Timer writes_timer_{*host_.clock};
+  SnapshotBarrier barrier_{*host_.clock, *this};
   Timer timer_{*host_.clock};  // of the next attempt
 };
 

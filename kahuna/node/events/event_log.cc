@@ -222,6 +222,29 @@ bool EventLog::matches(const WatchQuery& query, const Source& source) {
          (query.prefix || source.keys.contains(partition::position_of(query.key)));
 }
 
+bool EventLog::shows_lost_value(const WatchQuery& query, const Log& log, size_t first,
+                                size_t keys_max) {
+  if (query.spans_databases()) return false;  // it gets no values
+  const Timestamp newest = query.kept.newest_horizon();
+  struct Oldest {
+    engine::Retention kept;
+    uint32_t newer = 0;
+  };
+  std::unordered_map<std::string_view, Oldest> values;  // by key
+  for (auto event = log.events.begin() + static_cast<ptrdiff_t>(first);
+       event != log.events.end() && event->version <= newest; ++event) {
+    if (!matches(query, *event)) continue;
+    if (const auto earlier = values.find(event->key); earlier != values.end()) {
+      Oldest& its = earlier->second;
+      const bool ends = event->what != What::kPut || ++its.newer >= its.kept.revisions;
+      if (ends && event->version <= its.kept.horizon) return true;
+    } else if (event->what == What::kPut && values.size() < keys_max) {
+      values[event->key].kept = query.kept.of(partition::position_of(event->key), {}, event->value);
+    }
+  }
+  return false;
+}
+
 EventLog::Found EventLog::collect(WatchQuery& query) const {
   Found found;
   if (FAULT_POINT(event_batch_is_short)) found.events_max = 1;
@@ -283,6 +306,12 @@ EventLog::Kept EventLog::collect(WatchQuery& query, PartitionId partition, const
   auto next = std::ranges::partition_point(log.events, [&](const Event& each) {
     return position ? each.index <= position : each.highest <= query.from;
   });
+  // A watch from a version goes on by positions, so its first poll checks the later pages too.
+  if (shows_lost_value(query, log, static_cast<size_t>(next - log.events.begin()),
+                       position ? kEventsAtOnce : SIZE_MAX)) {
+    SOMETIMES(events_are_beyond_the_retention);
+    return Kept::kDropped;
+  }
   for (; next != log.events.end() && next->index <= last; ++next) {
     // The events of an entry are delivered together.
     if (found.is_full() && next->index != position) {

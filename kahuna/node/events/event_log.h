@@ -11,7 +11,9 @@
 //   EVL6 a replica that installs a snapshot keeps its earlier events, and records the gap;
 //   EVL7 events reach the engine no later than the state of their entries, and the replay of the Raft log rebuilds
 //        the rest. Only a backlog may lag: a loop stores `bytes_max` at once and 1/kRefillSeconds of it a second, so
-//        that events cannot double the disk traffic of a busy loop. A crash turns a backlog into a gap.
+//        that events cannot double the disk traffic of a busy loop. A crash turns a backlog into a gap;
+//   EVL8 no event shows a value that the key's history has lost to its retention. The watcher is notified as in
+//        EVL2. A watcher that resumes from positions has kEndedKept for that, whatever the retention.
 #pragma once
 
 #include <cstdint>
@@ -25,6 +27,7 @@
 
 #include "kahuna/engine/engine.h"
 #include "kahuna/partition/format/hidden_keys.h"
+#include "kahuna/partition/format/retention_rules.h"
 #include "kahuna/partition/state/state_machine.h"
 #include "runtime/callback.h"
 #include "runtime/host.h"
@@ -48,6 +51,7 @@ struct WatchQuery {
   std::map<PartitionId, Index> positions;  // of these and of others; none or 0: `from` counts
   Timestamp from;
   Duration wait;
+  partition::KeptValues kept;  // EVL8
 };
 struct WatchAnswer {
   std::string body;  // schemas/watch.fbs Events
@@ -153,6 +157,9 @@ class EventLog {
   Found collect(WatchQuery& query) const;
   enum class Kept : uint8_t { kAll, kUpToGap, kInGap, kDropped };
   static Kept collect(WatchQuery& query, PartitionId partition, const Log& log, Found& found);
+  // EVL8, for the events of `log` from the one with that offset on, and their first `keys_max` keys.
+  static bool shows_lost_value(const WatchQuery& query, const Log& log, size_t first,
+                               size_t keys_max);
   static bool matches(const WatchQuery& query, const Event& event);
   static bool matches(const WatchQuery& query, const Source& source);
   static std::string encode(const WatchQuery& query, const Found& found);

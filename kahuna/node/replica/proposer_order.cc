@@ -73,7 +73,9 @@ Result<> Proposer::prepare_snapshot(Group& group, Timestamp at, const partition:
                 "the partition has not written anything since the upgrade; try again in a moment");
   }
   observe({.version = at});
-  return query && query->kind == partition::kTxnBarrier ? serve_barrier(group, *query) : Result<>();
+  // With a limit, the request is about the barrier of a strict snapshot.
+  if (!query || query->kind != partition::kTxnBarrier || query->limit != 0) return {};
+  return serve_barrier(group, *query);
 }
 
 bool Proposer::waits_for_readers(Group& group) {

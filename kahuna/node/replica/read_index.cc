@@ -5,6 +5,7 @@
 
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/replica/state/load_meter.h"
+#include "kahuna/partition/format/retention_rules.h"
 #include "kahuna/partition/state/keyspaces.h"
 #include "kahuna/partition/state/kinds.h"
 #include "runtime/probe.h"
@@ -272,7 +273,9 @@ void ReadIndex::grant(Group& group, Token token, Index index) {
 
 Result<> ReadIndex::has_versions(PartitionId id, Timestamp at) const {
   if (at == kLatest) return {};
-  const Timestamp known = std::max(engine_.kept().horizon, groups_.find(id)->state.horizon());
+  const auto& retention = options_.limits.retention;
+  const Timestamp known = std::max({engine_.kept().horizon, groups_.find(id)->state.horizon(),
+                                    retention ? retention->horizon() : Timestamp()});
   if (at >= std::max(horizon_, known)) return {};
   SOMETIMES(snapshot_below_the_horizon);
   return fail(

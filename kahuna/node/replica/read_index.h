@@ -52,7 +52,7 @@ class ReadIndex {
   void repeat_after(PartitionId id, Token token, Index entry);
   // Confirms leadership in the next round. False: it was lost.
   void confirm(Group& group, Callback<void(bool)> done);
-  // Fails if the engine may have dropped versions that a read at `at` shows.
+  // Fails if `at` lies beyond the retention, or the engine may have dropped versions that it shows.
   Result<> has_versions(PartitionId id, Timestamp at) const;
   // No snapshot below it is read from now on. Before the first call, none is read.
   void set_horizon(Timestamp horizon) { horizon_ = std::max(horizon_, horizon); }

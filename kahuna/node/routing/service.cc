@@ -7,6 +7,7 @@
 #include "kahuna/node/api/ephemeral_intents.h"
 #include "kahuna/node/cluster/roster.h"
 #include "kahuna/node/routing/fresh_read.h"
+#include "kahuna/node/routing/past_reads.h"
 #include "kahuna/node/routing/pieces.h"
 #include "kahuna/node/routing/request_keys.h"
 #include "kahuna/node/routing/requests.h"
@@ -429,7 +430,10 @@ void Service::serve(Request& request, PartitionId id, Origin&& origin) {
     return call_at_leader(*handler, request, id, std::move(origin));
 
   if (!writes) {
-    if (request.at == kFresh) return read_at_new_time(request, id, std::move(origin));
+    if (request.at == kFresh ||
+        (needs_new_timestamp(request, options_.limits.retention.get(), *host_.clock) &&
+         view_.level() >= kBodiesLevel))
+      return read_at_new_time(request, id, std::move(origin));
     const Token token = add(request, id, std::move(origin));
     if (request.at != kLatest) pending_.find(token)->at = request.at;
     if (can_queue(request, view_.level()))
@@ -478,9 +482,10 @@ void Service::read_at_new_time(Request& request, PartitionId id, Origin origin) 
   const Time until = host_.clock->now() + timeout_of(request);
   auto go_on = [this, token, until, request = std::move(request)](Timestamp now) mutable {
     if (!pending_.find(token)) return;
-    request.at = now;
+    const bool is_fresh_read = request.at == kFresh;
+    if (is_fresh_read) request.at = now;
     Pending waiting = pending_.take(token);
-    if (!can_queue(request, view_.level()))
+    if (is_fresh_read && !can_queue(request, view_.level()))
       waiting.origin.asker = fresh_read(*this, *host_.clock, request, until, waiting.origin.asker);
     route(request, std::move(waiting.origin));
     consider_idle();

@@ -45,11 +45,12 @@ struct LeaseKeys::Page {
   std::string next;
 };
 
-LeaseKeys::LeaseKeys(Host& host, Fibers& fibers, Router& router, Service& service)
-    : fibers_(fibers), router_(router), service_(service), ids_(host, "lease keys") {
+LeaseKeys::LeaseKeys(Host& host, Fibers& fibers, Router& router, Service& service, Leases& ends)
+    : fibers_(fibers), router_(router), service_(service), leases_(ends), ids_(host, "lease keys") {
   service.handlers().add(
       partition::kind_of(partition::RequestKind::LeaseAttach),
-      {.accepts = [](const Request& request, PartitionId) { return !request.own; },
+      {.accepts = [](const Request& request,
+                     PartitionId) { return !Leases::is_passed_on(request); },
        .serve = [this](Call&& call) { attach(std::make_shared<Call>(std::move(call)), true); }});
   const auto shows_keys = [](const Request& request, PartitionId) {
     const auto body = Body<leases::Show>::read(request.command.body);
@@ -57,8 +58,11 @@ LeaseKeys::LeaseKeys(Host& host, Fibers& fibers, Router& router, Service& servic
   };
   const auto serve_show = [this](Call&& call) {
     fibers_.spawn("lease show", [this, call = std::make_shared<Call>(std::move(call))](Suspend s) {
+      const Time until = fibers_.clock().now() + call->request.timeout;
       Result<Response> shown = show(s, call->request);
       if (!shown) return call->done({.error = std::move(shown.error())});
+      if (const auto body = Body<leases::Shown>::read(shown->body); body && (*body)->ended())
+        return leases_.respond_after_keys(call, {.answer = Answer::kNotFound}, until);
       const Result<> admitted = call->responder->admit_answer(memory_of(*shown));
       call->done(admitted ? *std::move(shown) : Response{.error = admitted.error()});
     });
@@ -76,8 +80,11 @@ void LeaseKeys::attach(const std::shared_ptr<Call>& call, bool may_wait) {
     return leases::CreateAttach(builder, bytes_in(builder, view_of((*body)->key())),
                                 may_wait ? full : 0);
   });
-  service_.ask(std::move(request), [this, call](Response&& response) {
+  const Time until = fibers_.clock().now() + request.timeout;
+  service_.ask(std::move(request), [this, call, until](Response&& response) {
     const std::string& lease = call->request.command.key;
+    if (response.answer == Answer::kNotFound)
+      return leases_.respond_after_keys(call, std::move(response), until);
     if (response.answer == Answer::kWaits) return begin_sweep(lease, call);
     if (const auto attached = Body<leases::Attached>::read(response.body);
         attached && (*attached)->keys() > 0) {

@@ -17,6 +17,7 @@
 #include "kahuna/node/api/operation_ids.h"
 #include "kahuna/node/client/router.h"
 #include "kahuna/node/routing/service.h"
+#include "kahuna/node/services/leases.h"
 #include "runtime/fiber.h"
 
 namespace kahuna::node {
@@ -24,7 +25,7 @@ namespace kahuna::node {
 class LeaseKeys {
  public:
   // All outlive it.
-  LeaseKeys(Host& host, Fibers& fibers, Router& router, Service& service);
+  LeaseKeys(Host& host, Fibers& fibers, Router& router, Service& service, Leases& ends);
 
  private:
   struct Attachment;
@@ -53,6 +54,7 @@ class LeaseKeys {
   Fibers& fibers_;
   Router& router_;
   Service& service_;
+  Leases& leases_;
   OperationIds ids_;
   std::map<std::string, Sweep> sweeps_;  // by lease
 };

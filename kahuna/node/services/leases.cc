@@ -1,5 +1,6 @@
 #include "kahuna/node/services/leases.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -13,7 +14,8 @@
 namespace kahuna::node {
 namespace {
 
-constexpr size_t kKeysAtOnce = 32;
+constexpr size_t kKeysAtOnce = 256;
+constexpr Duration kLeaseWaitersReview = Duration::millis(100);
 
 }  // namespace
 
@@ -25,12 +27,75 @@ struct Leases::Page {
   bool failed = false;
 };
 
+Leases::Leases(Host& host, Router& router, Service& service)
+    : host_(host), router_(router), service_(service), ids_(host, "leases") {
+  using enum partition::RequestKind;
+  for (const partition::RequestKind kind : {LeaseRevoke, LeaseRenew})
+    service.handlers().add(
+        partition::kind_of(kind),
+        {.accepts = [](const Request& request, PartitionId) { return !is_passed_on(request); },
+         .serve = [this, kind](Call&& call) { serve(std::move(call), kind == LeaseRevoke); }});
+}
+
+void Leases::serve(Call&& call, bool revokes) {
+  Request request = call.request;
+  request.own = request.forwarded = true;
+  const Time until = host_.clock->now() + request.timeout;
+  service_.ask(std::move(request), [this, call = std::make_shared<Call>(std::move(call)), revokes,
+                                    until](Response&& response) {
+    if (response.ok() && (revokes || response.answer == Answer::kNotFound))
+      return respond_after_keys(call, std::move(response), until);
+    call->done(std::move(response));
+  });
+}
+
+void Leases::respond_after_keys(const std::shared_ptr<Call>& call, Response response, Time until) {
+  const std::string& lease = call->request.command.key;
+  const auto [ending, is_new] = endings_.try_emplace(lease, Ending{.window = kKeysAtOnce});
+  ending->second.late.push_back({call, std::move(response), until});
+  review_.within(kLeaseWaitersReview);
+  if (is_new) read_page(lease);
+}
+
+// A node that stops deletes no more keys. The client then waits at the next leader.
+void Leases::review_waiters() {
+  const Time next = host_.clock->now() + kLeaseWaitersReview;
+  std::vector<Waiter> failed;
+  for (auto& [lease, ending] : endings_)
+    for (std::vector<Waiter>* waiters : {&ending.early, &ending.late})
+      for (Waiter& waiter : std::exchange(*waiters, {})) {
+        const bool waits = waiter.until > next && !service_.view().is_closed();
+        (waits ? *waiters : failed).push_back(std::move(waiter));
+        if (waits) review_.by(next);
+      }
+  for (const Waiter& waiter : failed) {
+    SOMETIMES(keys_of_a_lease_outlast_a_request);
+    const bool has_revoked = waiter.response.answer == Answer::kDone;
+    waiter.call->done({.error = {has_revoked ? ErrorCode::kUnknown : ErrorCode::kUnavailable,
+                                 "the keys of the lease are still being deleted; repeat the "
+                                 "request to wait for them"}});
+  }
+}
+
+// The last read has found no ended lease.
+void Leases::end(const std::string& lease) {
+  Ending& ending = endings_.at(lease);
+  std::vector<Waiter> served = std::exchange(ending.early, {});
+  if (ending.is_read_outdated || !ending.late.empty())
+    read_page(lease);
+  else
+    endings_.erase(lease);
+  for (Waiter& waiter : served) waiter.call->done(std::move(waiter.response));
+}
+
 void Leases::send(Request request, Callback<void(Response&&)> done) {
   router_.send(std::move(request), host_.clock->now() + kTimeout, std::move(done));
 }
 
 void Leases::finish(std::string lease) {
-  if (windows_.try_emplace(lease, kKeysAtOnce).second) read_page(lease);
+  const auto [ending, is_new] = endings_.try_emplace(lease, Ending{.window = kKeysAtOnce});
+  ending->second.is_read_outdated = true;
+  if (is_new) read_page(lease);
 }
 
 void Leases::retry(const std::string& lease) {
@@ -39,6 +104,9 @@ void Leases::retry(const std::string& lease) {
 }
 
 void Leases::read_page(const std::string& lease) {
+  Ending& ending = endings_.at(lease);
+  ending.is_read_outdated = false;
+  for (Waiter& waiter : std::exchange(ending.late, {})) ending.early.push_back(std::move(waiter));
   Request request;
   request.command.kind = partition::kLeaseShow;
   request.command.key = lease;
@@ -47,17 +115,14 @@ void Leases::read_page(const std::string& lease) {
   send(std::move(request), [this, lease](Response&& shown) {
     if (!shown.ok()) return retry(lease);
     const auto body = Body<leases::Shown>::read(shown.body);
-    if (!body || !(*body)->ended()) {  // another node has finished it
-      windows_.erase(lease);
-      return;
-    }
+    if (!body || !(*body)->ended()) return end(lease);
     auto page = std::make_shared<Page>(Page{.lease = lease});
     if ((*body)->keys())
       for (const leases::Key* key : *(*body)->keys())
         page->keys.emplace_back(text_of(key->bytes()), key->place());
     if (page->keys.empty()) return detach_page(page);
     page->left = page->keys.size();
-    for (size_t i = windows_[lease]; i > 0; --i) delete_next_key(page);
+    for (size_t i = endings_.at(lease).window; i > 0; --i) delete_next_key(page);
   });
 }
 
@@ -75,7 +140,8 @@ void Leases::delete_next_key(const std::shared_ptr<Page>& page) {
     if (--page->left > 0) return delete_next_key(page);
     if (page->failed) {
       SOMETIMES(keys_of_a_lease_are_listed_again);
-      windows_[page->lease] = 1;
+      size_t& window = endings_.at(page->lease).window;
+      window = std::max<size_t>(window / 16, 1);
       return retry(page->lease);
     }
     detach_page(page);
@@ -98,6 +164,8 @@ void Leases::detach_page(const std::shared_ptr<Page>& page) {
   });
   // There may be more keys.
   send(std::move(request), [this, page](Response&& forgotten) {
+    size_t& window = endings_.at(page->lease).window;
+    window = std::min(window * 2, kKeysAtOnce);
     forgotten.ok() ? read_page(page->lease) : retry(page->lease);
   });
 }

@@ -67,6 +67,21 @@ Request leg_request(const WatchQuery& query, uint64_t round,
   return request;
 }
 
+// EVL8. A watch must not depend on meta, so the time of day and this node's holds count. A node that
+// errs here only sends the watcher to the other replicas.
+partition::KeptValues values_kept_for(const WatchQuery& query, Service& service) {
+  const auto& retention = service.options().limits.retention;
+  if (!retention) return {};
+  const int64_t now_ms = (service.agreed_clock().wall() - WallTime()).millis() -
+                         int64_t{partition::SharedRetention::kGraceMs};
+  partition::KeptValues kept{retention->get(), static_cast<uint64_t>(std::max<int64_t>(now_ms, 0)),
+                             Timestamp(retention->lowest_held)};
+  const auto resumes = [](const auto& each) { return each.first != kMetaPartition && each.second; };
+  if (std::ranges::any_of(query.positions, resumes))
+    kept.lowest_held = kept.horizon(static_cast<uint64_t>(EventLog::kEndedKept.millis()));
+  return kept;
+}
+
 }  // namespace
 
 struct Watches::Poll {
@@ -430,6 +445,7 @@ void Watches::send_leg(const Shared& poll, size_t number, Duration wait) {
   }
   WatchQuery query = poll->query;
   query.wait = wait;
+  query.kept = values_kept_for(query, service_);
   for (const auto& [partition, needed] : leg.parts)
     query.parts[partition] = {needed, is_led(partition)};
   shards_.watch(leg.loop, round, std::move(query), [this, round, number](WatchAnswer reported) {

@@ -20,7 +20,7 @@ Serving::Serving(World its_world)
       router(world.host, service),
       listing_(world.host, service.handlers(), router, timestamps, world.map),
       leases_(world.host, router, service),
-      lease_keys_(world.host, world.fibers, router, service),
+      lease_keys_(world.host, world.fibers, router, service, leases_),
       lock_queues_(world.host, service),
       blocks_(world.host, service),
       transactions_(world.host, world.fibers, service, router, timestamps, world.map,

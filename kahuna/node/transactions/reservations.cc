@@ -45,6 +45,18 @@ void delay_writes(TxnLocks& locks, const Request& request, Time now) {
   locks.hold_wide(request.partition, owner, std::move(lock));
 }
 
+std::optional<Response> serve_snapshot_barrier(SnapshotBarrier& barrier, const Request& request,
+                                               bool leads) {
+  const auto body = Body<txn::Barrier>::read(request.command.body);
+  if (!body || !(*body)->id())
+    return Response{.error = {ErrorCode::kInvalid, "the barrier is malformed"}};
+  const uint64_t snapshot = (*body)->id()->client();
+  const bool lowers = (*body)->lowers();
+  if (!lowers && leads) barrier.raise(snapshot, request.partition);
+  if (lowers ? barrier.lower(snapshot, request.partition) : leads) return std::nullopt;
+  return Response{.error = {ErrorCode::kUnavailable, "the barrier does not stand at this node"}};
+}
+
 }  // namespace
 
 Request ReservedKeys::request(PartitionId partition, Timestamp age, Duration lasts) const {
@@ -65,11 +77,13 @@ Request ReservedKeys::request(PartitionId partition, Timestamp age, Duration las
   return request;
 }
 
-void serve_wide_locks(Clock& clock, Service& service, TxnLocks& locks) {
+void serve_wide_locks(Clock& clock, Service& service, TxnLocks& locks, SnapshotBarrier& snapshots) {
   service.handlers().add(partition::kTxnReserve, {.serve = [&](Call&& call) {
                            call.done(reserve(locks, call.request, clock.now()));
                          }});
   const auto barrier = [&](const Request& request, PartitionId id) -> std::optional<Response> {
+    if (request.limit == kOfSnapshot)
+      return serve_snapshot_barrier(snapshots, request, service.view().leads(id));
     if (service.view().leads(id)) delay_writes(locks, request, clock.now());
     return std::nullopt;
   };

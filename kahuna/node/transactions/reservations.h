@@ -2,6 +2,7 @@
 // of a large transaction, from a conflict to the next attempt. It expires unless its coordinator renews it.
 #pragma once
 
+#include "kahuna/node/clock/snapshot_barrier.h"
 #include "kahuna/node/routing/service.h"
 #include "kahuna/txn/wide_locks.h"
 
@@ -15,7 +16,7 @@ struct ReservedKeys : txn::PositionSet {
   Request request(PartitionId partition, Timestamp age, Duration lasts) const;
 };
 
-// Lets `locks` serve `txn-reserve`, and delay the writes for a `txn-barrier`. All three outlive the handlers.
-void serve_wide_locks(Clock& clock, Service& service, TxnLocks& locks);
+// Lets `locks` serve `txn-reserve`. They or `snapshots` delay the writes for a `txn-barrier`. All outlive the handlers.
+void serve_wide_locks(Clock& clock, Service& service, TxnLocks& locks, SnapshotBarrier& snapshots);
 
 }  // namespace kahuna::node

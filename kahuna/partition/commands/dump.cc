@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kahuna/partition/state/kept_history.h"
 #include "kahuna/partition/state/state.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
@@ -73,6 +74,27 @@ Result<> add_history(DumpPage& page, const DumpRequest& request,
       below = head.version;
     }
     if (page.below) break;
+  }
+  page.rows = rows.bytes();
+  return {};
+}
+
+// Treats the values beyond their retention as a compaction will.
+Result<> hide_values(DumpPage& page, const DumpRequest& request, const ReadableHistory& past,
+                     Timestamp at) {
+  ASSIGN_OR_RETURN(const DumpPage::Records records, page.records());
+  DumpedRows rows;
+  for (const auto& [position, record] : records) {
+    Head head = head_of(record);
+    ASSIGN_OR_RETURN(const bool is_shown,
+                     head.alive ? past.shows(std::string(position), at) : true);
+    if (!is_shown && !request.shows_markers) return refuse_gap(position, at, /*is_marker=*/true);
+    if (!is_shown)
+      head = {.revision = head.revision,
+              .version = head.version,
+              .fields = {.type = kHistoryGapType},
+              .value = kMarkerValue};
+    rows.add(position, head);
   }
   page.rows = rows.bytes();
   return {};
@@ -202,6 +224,8 @@ Result<DumpPage> dump_page(StateMachine& machine, const DumpRequest& request, Ti
                      .markers = request.shows_markers ? Markers::kAsStored : Markers::kRefused},
                     take));
   page.rows = rows.bytes();
+  if (const ReadableHistory past(state.engine, state.heads, state.limits); past.may_hide(at))
+    RETURN_IF_ERROR(hide_values(page, request, past, at));
   if (!request.history || page.is_whole) return page;
   page.has_history = true;
   RETURN_IF_ERROR(add_history(page, request, [&](const std::string& position, Timestamp then) {

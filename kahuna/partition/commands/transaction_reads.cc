@@ -207,8 +207,14 @@ Result<Answer> read_barrier(StateMachine& state, const Query& query) {
     if (!has_read(state.descriptor(), *read))
       return fail(ErrorCode::kWrongPartition, "the keys belong to another partition");
   Answer answer;
+  // For a strict snapshot (node/clock/strict_snapshots.h). The sum rises with each leader, split and merge.
+  const bool is_of_snapshot = query.limit != 0;
+  if (is_of_snapshot)
+    answer.revision = Revision(
+        static_cast<int64_t>(state.applied().term.value() + state.descriptor().generation));
   answer.body = make_body([&](auto& builder) {
-    return txn::CreateBarrier(builder, nullptr, 0, false, state.applied().index.value());
+    const auto end = is_of_snapshot ? bytes_in(builder, state.descriptor().end) : 0;
+    return txn::CreateBarrier(builder, nullptr, 0, false, state.applied().index.value(), 0, end);
   });
   return answer;
 }

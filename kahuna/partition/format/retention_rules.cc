@@ -41,7 +41,7 @@ class RetentionAtPresent final : public engine::ShorterRetention {
                        .revision = record->revision,
                        .version = record->version,
                        .fields = {.type = kHistoryGapType},
-                       .value = "m"},
+                       .value = kMarkerValue},
                       kPrefixRetentionLevel, replacement);
     return replacement.size() < value.size();
   }
@@ -65,6 +65,12 @@ RetentionRules::RetentionRules(RetentionRule usual, std::vector<RetentionRule> r
   // These protect no keys from a wider rule.
   while (!rules_.empty() && !shortens(rules_.back())) rules_.pop_back();
   garbage_.resize(rules_.size());
+}
+
+uint64_t RetentionRules::shortest_ms() const {
+  uint64_t shortest = usual_.retention_ms;
+  for (const RetentionRule& rule : rules_) shortest = std::min(shortest, rule.retention_ms);
+  return shortest;
 }
 
 const RetentionRule* RetentionRules::find(std::string_view position) const {
@@ -107,10 +113,64 @@ std::unexpected<Error> refuse_gap(std::string_view position, Timestamp version, 
                   "quota list'");
 }
 
+Timestamp KeptValues::horizon(uint64_t retention_ms) const {
+  const auto horizon_at = [retention_ms](uint64_t millis, Timestamp held) {
+    return std::min(Timestamp((millis - std::min(millis, retention_ms)) * kVersionsPerMs), held);
+  };
+  Timestamp highest = horizon_at(now_ms, lowest_held);
+  for (const auto& [millis, held] : earlier) highest = std::max(highest, horizon_at(millis, held));
+  return highest;
+}
+
+engine::Retention KeptValues::of(std::string_view position, const Fields& fields,
+                                 std::string_view value) const {
+  if (!rules) return {.horizon = Timestamp(), .revisions = UINT32_MAX};
+  const RetentionRule* found = rules->find(position, fields, value);
+  const RetentionRule& rule = found ? *found : rules->usual();
+  return {horizon(rule.retention_ms), rule.revisions};
+}
+
+void SharedRetention::advance(Timestamp present, Timestamp held, Time now) {
+  // Each transaction brings a timestamp.
+  if (unheld_ms_ != 0 && now < advanced_at_.load() + (kPresentLasts / 10)) return;
+  const std::scoped_lock lock(mutex_);
+  const uint64_t millis = present.value() / kVersionsPerMs;
+  if (millis >= read_ms_ + kGraceMs) {
+    constexpr size_t kEarlierMax = 16;
+    if (held < held_ && earlier_.size() < kEarlierMax) earlier_.emplace_back(read_ms_, held_);
+    while (!earlier_.empty() && earlier_.back().second <= held) earlier_.pop_back();
+    read_ms_ = millis - kGraceMs;
+    held_ = held;
+  }
+  update_horizons();
+  unheld_ms_ = std::max<uint64_t>(unheld_ms_, 1);
+  advanced_at_ = now;
+}
+
+void SharedRetention::update_horizons() {
+  const KeptValues kept{rules_, read_ms_, held_, earlier_};
+  horizon_ = kept.horizon(rules_->usual().retention_ms).value();
+  newest_horizon_ = kept.newest_horizon().value();
+  if (read_ms_ > rules_->shortest_ms()) unheld_ms_ = read_ms_ - rules_->shortest_ms();
+}
+
+KeptValues SharedRetention::for_reads() const {
+  const std::scoped_lock lock(mutex_);
+  return {rules_, read_ms_, held_, earlier_};
+}
+
+bool SharedRetention::is_outdated(Timestamp at, Time now) const {
+  if (unheld_ms_ == 0) return true;
+  const Duration age = now - advanced_at_.load();
+  return age >= kPresentLasts &&
+         at.value() / kVersionsPerMs < unheld_ms_ + static_cast<uint64_t>(age.millis());
+}
+
 void SharedRetention::publish(std::shared_ptr<const RetentionRules> rules) {
   const std::scoped_lock lock(mutex_);
   has_any_ = !rules->all().empty();
   rules_ = std::move(rules);
+  update_horizons();
 }
 
 std::shared_ptr<const RetentionRules> SharedRetention::get() const {

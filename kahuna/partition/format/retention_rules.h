@@ -5,7 +5,9 @@
 //   RUL2 a row that only a rule frees becomes a *marker*: a gap (versions.h) with one byte of value.
 //        It shows that the key existed, and fails every read of the value. So replicas need not agree
 //        on the rules, and no command depends on them;
-//   RUL3 the usual horizon removes markers and tombstones.
+//   RUL3 the usual horizon removes markers and tombstones;
+//   RUL4 reads apply the retention themselves, so a value ends in time although its row stays until a
+//        compaction. They go by the node's last timestamp and the holds that came with it. No command does.
 #pragma once
 
 #include <atomic>
@@ -14,11 +16,13 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "kahuna/partition/format/rows.h"
 #include "kahuna/partition/format/versions.h"
 #include "runtime/error.h"
+#include "runtime/time.h"
 
 namespace kahuna::partition {
 
@@ -41,6 +45,7 @@ class RetentionRules {
   const RetentionRule& usual() const { return usual_; }
   // Narrow ones first. Empty: no rule shortens anything.
   const std::vector<RetentionRule>& all() const { return rules_; }
+  uint64_t shortest_ms() const;
   // The rule of the record's key, if that shortens its history. Otherwise null.
   const RetentionRule* find(std::string_view position, const Fields& fields,
                             std::string_view value) const;
@@ -70,15 +75,37 @@ bool is_of_redis(const Fields& fields, std::string_view value);
 std::shared_ptr<const engine::ShorterRetention> shorter_retention(
     std::shared_ptr<const RetentionRules> rules, Timestamp present);
 
+inline constexpr std::string_view kMarkerValue = "m";
 inline bool is_marker(const Fields& fields, std::string_view value) {
   return is_history_gap(fields) && !value.empty();
 }
 // The error for a read of the gap or marker at that position.
 std::unexpected<Error> refuse_gap(std::string_view position, Timestamp version, bool is_marker);
 
-// The main loop publishes the rules.
+// The retention of every key at one time.
+struct KeptValues {
+  std::shared_ptr<const RetentionRules> rules;  // null: every value is kept
+  uint64_t now_ms = 0;                          // on the timeline
+  Timestamp lowest_held = kLatest;
+  // The two at the times before an older hold came, which revives no value. The holds descend.
+  std::vector<std::pair<uint64_t, Timestamp>> earlier = {};
+
+  // Of an earlier record of the key at that position.
+  engine::Retention of(std::string_view position, const Fields& fields,
+                       std::string_view value) const;
+  Timestamp horizon(uint64_t retention_ms) const;
+  // No rule ends a value that was replaced above it.
+  Timestamp newest_horizon() const { return rules ? horizon(rules->shortest_ms()) : Timestamp(); }
+};
+
+// The main loop publishes the rules. Every loop advances the time.
 class SharedRetention {
  public:
+  // Reads allow this much beyond the retention. Versions are dated early, and a hold takes time.
+  static constexpr uint64_t kGraceMs = 2'000;
+  // A read of the past goes by no older timestamp.
+  static constexpr Duration kPresentLasts = Duration::seconds(1);
+
   explicit SharedRetention(RetentionRule usual)
       : rules_(std::make_shared<RetentionRules>(std::move(usual), std::vector<RetentionRule>())) {}
 
@@ -89,12 +116,29 @@ class SharedRetention {
     return has_any_.load(std::memory_order_relaxed) ? get() : nullptr;
   }
 
-  std::atomic<uint64_t> lowest_held = kLatest.value();
+  // RUL4. The timestamp `present` has arrived at `now`. The holds at its time keep the versions since `held`.
+  void advance(Timestamp present, Timestamp held, Time now);
+  KeptValues for_reads() const;
+  // Of for_reads(), without a lock: the horizon of the usual retention, and its newest_horizon().
+  Timestamp horizon() const { return Timestamp(horizon_); }
+  Timestamp newest_horizon() const { return Timestamp(newest_horizon_); }
+  // True: a new timestamp might refuse a read at `at`, so the read must wait for one.
+  bool is_outdated(Timestamp at, Time now) const;
+
+  std::atomic<uint64_t> lowest_held = kLatest.value();  // by this node's replica of meta
 
  private:
+  void update_horizons();
+
   mutable std::mutex mutex_;
   std::shared_ptr<const RetentionRules> rules_;
   std::atomic<bool> has_any_ = false;
+  uint64_t read_ms_ = 0;  // the last timestamp, less the grace
+  Timestamp held_;
+  std::atomic<uint64_t> horizon_ = 0, newest_horizon_ = 0;
+  std::atomic<uint64_t> unheld_ms_ = 0;  // newest_horizon_ without holds; 0: no timestamp has come
+  std::atomic<Time> advanced_at_ = Time();
+  std::vector<std::pair<uint64_t, Timestamp>> earlier_;  // as in KeptValues
 };
 
 }  // namespace kahuna::partition

@@ -1,6 +1,8 @@
-// Adds up the earlier values of a key that its retention, its revisions or a hold still keep. The
-// sum does not depend on how far compactions have come. Lives for one query.
+// The earlier values of a key that its retention, its revisions or a hold still keep. No result depends
+// on how far compactions have come. Each object lives for one query.
 #pragma once
+
+#include <functional>
 
 #include "kahuna/partition/format/retention_rules.h"
 #include "kahuna/partition/indexes/head_cache.h"
@@ -8,6 +10,35 @@
 
 namespace kahuna::partition {
 
+// The records of a key that reads may show (RUL4 of format/retention_rules.h).
+class ReadableHistory {
+ public:
+  // All outlive this.
+  ReadableHistory(engine::Engine& engine, const HeadCache& heads, const Limits& limits)
+      : engine_(engine), heads_(heads), limits_(limits) {}
+
+  // Visits them from the newest on, with gaps, until `take` returns false. kDamaged: a malformed row.
+  Result<> visit(const std::string& position, const std::function<bool(const Head&)>& take) const;
+  // False: shows() holds for all keys.
+  bool may_hide(Timestamp at) const {
+    return at != kLatest && limits_.retention && at < limits_.retention->newest_horizon();
+  }
+  // Whether a read at `at` may show the value that the key had then.
+  Result<bool> shows(const std::string& position, Timestamp at) const;
+  // As shows(), with the error of a dropped value.
+  Result<> check(const std::string& position, Timestamp at) const;
+
+ private:
+  // `take` also learns whether the record is kept.
+  Result<> walk(const std::string& position,
+                const std::function<bool(const Head&, bool is_kept)>& take) const;
+
+  engine::Engine& engine_;
+  const HeadCache& heads_;
+  const Limits& limits_;
+};
+
+// Adds up their bytes.
 class KeptHistory {
  public:
   // `now_ms` is on the timeline. The other arguments outlive this.
@@ -19,13 +50,9 @@ class KeptHistory {
   uint64_t estimate_at(std::string_view position, const Head& head) const;
 
  private:
-  engine::Retention retention_of(std::string_view position, const Head& earlier) const;
-
   engine::Engine& engine_;
   const HeadCache& heads_;
-  std::shared_ptr<const RetentionRules> rules_;  // null: every row counts
-  uint64_t now_ms_;
-  Timestamp lowest_held_ = kLatest;
+  KeptValues kept_;
 };
 
 }  // namespace kahuna::partition

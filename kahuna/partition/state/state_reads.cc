@@ -7,6 +7,7 @@
 
 #include "kahuna/partition/indexes/tombstones.h"
 #include "kahuna/partition/state/due_keys.h"
+#include "kahuna/partition/state/kept_history.h"
 #include "kahuna/partition/state/list.h"
 #include "kahuna/partition/state/state.h"
 #include "runtime/check.h"
@@ -118,6 +119,8 @@ Result<> StateMachine::get(std::string_view key, Timestamp at, std::optional<Rec
   Result<Head> head = state.head_at(state.key_position, at);
   if (!head) return fail(std::move(head.error()));
   if (!head->alive) return {};
+  if (const ReadableHistory past(state.engine, state.heads, state.limits); past.may_hide(at))
+    RETURN_IF_ERROR(past.check(state.key_position, at));
   state.prefix_sizes.on_read(state.key_position, state.version);
   append_all(record.emplace().value, head->value);
   record->revision = head->revision;
@@ -203,6 +206,10 @@ Result<> StateMachine::visit(
 Result<ScanPage> StateMachine::scan(const ScanRequest& request) {
   State& state = *state_;
   auto page = scan_bucket(state.engine, state.heads, state.derived, state.descriptor, request);
+  if (const ReadableHistory past(state.engine, state.heads, state.limits);
+      page && past.may_hide(request.at) && request.only == ScanRequest::Only::kAll)
+    for (const ScanItem& item : page->items)
+      RETURN_IF_ERROR(past.check(position_of(item.key), request.at));
   if (page)
     for (ScanItem& item : page->items) item.record.stamp = state.stamp_of(item.record.version);
   if (page && state.prefix_sizes.caches() && request.only == ScanRequest::Only::kAll)
@@ -245,26 +252,7 @@ Result<std::vector<Version>> StateMachine::history(std::string_view key, Revisio
       versions.back().record.version = unusable_version(head.version);
     return true;
   };
-  // What is pinned is newer than the engine's rows, or among them.
-  // Absorbed records have the indexes of another log, and lower versions than all later ones.
-  std::optional<std::pair<Timestamp, Index>> oldest;
-  state.heads.for_each_version(position, [&](const Head& head) {
-    oldest = {head.version, head.index};
-    return take(head);
-  });
-  bool malformed = false;
-  const std::string first = rows_from(engine::RowKind::kRecord, position);
-  const std::string end = rows_after(engine::RowKind::kRecord, position);
-  RETURN_IF_ERROR(state.engine.visit_rows(
-      {.from = first, .to = end, .is_one_position = true},
-      [&](std::string_view row, std::string_view value) {
-        const auto record = read_record_row(row, value);
-        malformed = !record;
-        if (malformed) return false;
-        if (oldest && std::pair(record->version, index_in_record_row(row)) >= *oldest) return true;
-        return take(head_of(*record));
-      }));
-  if (malformed) return damaged("record", state.descriptor);
+  RETURN_IF_ERROR(ReadableHistory(state.engine, state.heads, state.limits).visit(position, take));
   return versions;
 }
 
