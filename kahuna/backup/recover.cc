@@ -67,13 +67,16 @@ Result<> commit_intent(Replica& replica, const std::string& position,
   }
   for (const partition::LaterWrite& write : writes) {
     if (record.tombstone && (write.deletes || write.keeps == Keeps::kValue)) continue;
+    const bool keeps_mark = !record.tombstone && replica.state.level() >= kCreatorMarkLevel;
+    const bool is_marked =
+        keeps_mark ? record.fields.type == partition::kFlushableType : intent.flushable;
     record.version = commit;
     record.fields = kept_fields(record.fields, record.tombstone ? Keeps::kNothing : write.keeps);
     if (write.keeps == Keeps::kNewLease) record.fields.lease = intent.lease;
     if (write.keeps != Keeps::kValue) {
       record.revision = record.revision.next();
       record.value = write.value;
-      record.fields.type = intent.flushable && !write.deletes ? partition::kFlushableType : 0;
+      record.fields.type = is_marked && !write.deletes ? partition::kFlushableType : 0;
     }
     if (std::exchange(record.tombstone, write.deletes)) record.created = {commit, record.revision};
     const uint64_t ttl_ms = write.deletes ? partition::Limits().forget_after_ms : write.ttl_ms;

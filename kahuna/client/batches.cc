@@ -22,7 +22,7 @@ constexpr size_t kBatchedKeysMin = 64;    // fewer writes go as single requests
 constexpr size_t kBatchRequestsMax = 256;
 
 flatbuffers::Offset<txn::Write> add_batched(flatbuffers::FlatBufferBuilder& builder,
-                                            const BatchedWrite& write) {
+                                            const BatchedWrite& write, bool follows = false) {
   constexpr int64_t kAbsent = -1, kWhatever = -2;  // revisions of schemas/txn.fbs
   const int64_t revision = write.deletes       ? write.deletes->value()
                            : write.if_revision ? write.if_revision->value()
@@ -33,8 +33,7 @@ flatbuffers::Offset<txn::Write> add_batched(flatbuffers::FlatBufferBuilder& buil
   const auto key = bytes_in(builder, write.key), value = bytes_in(builder, write.value);
   const auto events = bytes_in(builder, write.events);
   return txn::CreateWrite(builder, key, value, write.deletes.has_value(), write.ttl_ms, at,
-                          revision, /*keeps=*/0, write.from_redis, /*identity=*/0,
-                          /*follows=*/false, events);
+                          revision, /*keeps=*/0, write.from_redis, /*identity=*/0, follows, events);
 }
 
 size_t batched_bytes(const BatchedWrite& write) {
@@ -104,8 +103,9 @@ void BatchWriter::send_more() {
     unsent_.pop_back();
     ++in_flight_;
     const BatchedWrite& first = writes_[batch.begin].write;
-    batch.end - batch.begin == 1 && first.companions.empty() ? send_single(batch.begin)
-                                                             : send_commit(batch);
+    batch.end - batch.begin == 1 && first.companions.empty() && !first.recreates
+        ? send_single(batch.begin)
+        : send_commit(batch);
   }
 }
 
@@ -145,7 +145,11 @@ void BatchWriter::send_commit(Batch batch) {
   request.body = make_body([&](auto& builder) {
     std::vector<flatbuffers::Offset<txn::Write>> list;
     for (size_t i = batch.begin; i < batch.end; ++i) {
-      list.push_back(add_batched(builder, writes_[i].write));
+      const BatchedWrite& write = writes_[i].write;
+      if (write.recreates)
+        list.push_back(add_batched(
+            builder, {.key = write.key, .deletes = write.if_revision, .events = write.events}));
+      list.push_back(add_batched(builder, write, /*follows=*/write.recreates));
       for (const BatchedWrite& each : writes_[i].write.companions)
         list.push_back(add_batched(builder, each));
     }

@@ -27,6 +27,7 @@ struct BatchedWrite {
   // and have no companions of their own.
   std::vector<BatchedWrite> companions = {};
   std::string events = {};  // for the subscribers of Redis (schemas/keys.fbs)
+  bool recreates = false;   // with `if_revision`: deletes the key first, so `from_redis` counts
 };
 
 // A shared_ptr must own it. `client` outlives its calls.

@@ -41,7 +41,8 @@ client::BatchedWrite write_of(StoredKey key, std::vector<client::BatchedWrite> c
           .if_revision = key.if_revision,
           .from_redis = key.from_redis,
           .companions = std::move(companions),
-          .events = std::move(events)};
+          .events = std::move(events),
+          .recreates = key.recreates};
 }
 
 }  // namespace
@@ -83,9 +84,9 @@ Result<> KeyWriter::flush(Suspend s) {
     writes.push_back(write_of(std::move(key), std::move(pages), now));
   ASSIGN_OR_RETURN(uint64_t count, send(s, std::move(writes)));
   for (const client::BatchedWrite& write : batches_->take_refused()) {
-    // Only a key with pages takes a commit, which may also abort for another reason.
-    ASSIGN_OR_RETURN(const bool is_written,
-                     write.companions.empty() ? false : repeat(s, write, now));
+    // A commit may also abort for another reason than its condition.
+    const bool is_commit = !write.companions.empty() || write.recreates;
+    ASSIGN_OR_RETURN(const bool is_written, is_commit ? repeat(s, write, now) : false);
     if (!is_written) skip(write.key);
     count += is_written ? 1 : 0;
   }

@@ -27,8 +27,9 @@ struct StoredKey {
   // These two add to the options of the writer.
   bool if_absent = false, from_redis = false;
   std::optional<Revision> if_revision = {};
-  bool deletes = false;  // with `if_revision`
-  bool is_held = false;  // (partition/format/held_keys.h); with `from_redis`
+  bool deletes = false;    // with `if_revision`
+  bool is_held = false;    // (partition/format/held_keys.h); with `from_redis`
+  bool recreates = false;  // as in client::BatchedWrite
 
   // Sets the deadline, also by that of a hash's fields. `now_ms` is `now` since 1970.
   void expire_after(std::optional<int64_t> own_ms, Time now, int64_t now_ms);

@@ -90,6 +90,9 @@ struct Restart {
   std::string conflict;        // the key of the last conflict, if it is known
   bool is_reserved = false;    // the leaders keep its keys, so it needs no claims
   bool has_no_writes = false;  // no attempt has written yet, so its claims are short
+  // The snapshot of the first attempt with a listing. Later ones ignore keys that fell due since.
+  Timestamp listed_at = {};
+  int due_rounds = 0;  // attempts whose listing has shown a due key
 };
 
 // The reads of an attempt without locks or a bucket. With them another Attempt continues it, such as on another node.
@@ -171,7 +174,7 @@ class Attempt {
   void extend(std::string_view key, std::optional<Duration> ttl);
   // Changes a page of a collection (partition/state/pages.h).
   void patch(std::string_view page, std::string patch);
-  // Sets the `events` (schemas/keys.fbs) of a key that it has written once.
+  // Sets the `events` (schemas/keys.fbs) of a key that it has written.
   void set_events(std::string_view key, std::string events);
 
   // The writes so far keep revisions of their own if their keys are written again. Needs level 10.
@@ -234,6 +237,17 @@ class Attempt {
   Result<> lock_bucket(Suspend s, std::string_view bucket, std::string_view from,
                        std::string_view to, LockMode how = LockMode::kExclusive);
   Result<Seen> look(Suspend s, std::string_view key);
+  // These two read the names with a prefix, in all partitions, and the commit validates that the same
+  // names exist. They ignore the attempt's writes, and return a keys::Listing. They need a snapshot,
+  // kListingReadsLevel, and a sender that is a node.
+  struct ListOptions {
+    std::string prefix, from;
+    uint32_t limit = 0;
+    bool names_only = false, of_redis = false;  // as in keys::List
+  };
+  Result<std::string> list(Suspend s, const ListOptions& options);
+  // Counts all keys. The caller uses only the numbers of these prefixes.
+  Result<std::string> count(Suspend s, const std::vector<std::string>& prefixes);
   // Reads so many of them at once.
   Result<std::vector<Seen>> look_all(Suspend s, const std::vector<std::string_view>& keys,
                                      size_t at_once = 256);

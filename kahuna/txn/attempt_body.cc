@@ -103,7 +103,7 @@ CommitSize Attempt::State::commit_size() const {
     if (is_validated(read)) size.add(range.first.size() + range.second.size());
   // The record of a transaction over several partitions names each key again.
   for (const auto& write : writes.last()) size.add(write.first.size() + write.second.events.size());
-  for (const auto& write : writes.kept()) size.add(write.first.size());
+  for (const auto& write : writes.kept()) size.add(write.first.size() + write.second.events.size());
   return size;
 }
 

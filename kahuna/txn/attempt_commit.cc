@@ -82,7 +82,10 @@ void Attempt::State::end_reading(const std::string& anchor, Done done) {
 }
 
 void Attempt::State::confirm(Done done) {
-  Restart failed{.failures = earlier_.failures + 1, .certain = reads.ranges()};
+  Restart failed{.failures = earlier_.failures + 1,
+                 .certain = reads.ranges(),
+                 .listed_at = next_.listed_at,
+                 .due_rounds = next_.due_rounds};
   const Timestamp at = reads.all().begin()->second.at;
   Request request{
       .kind = kConfirm, .key = reads.first_key(), .timeout = options.timeout, .age = age_};

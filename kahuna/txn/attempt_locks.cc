@@ -5,6 +5,7 @@
 
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/position.h"
+#include "kahuna/partition/format/prefix_ranges.h"
 #include "schemas/body.h"
 #include "schemas/kinds_generated.h"
 #include "schemas/tables.h"
@@ -88,6 +89,10 @@ ClaimSet AttemptClaims::next(const AttemptWrites& writes, const AttemptReads* re
     all[range].held |= claim.held;
   };
   for (const auto& [range, claim] : claims_) add(range, claim);
+  // Prefixes come before the limit is reached, since each stands for many keys.
+  if (reads != nullptr)
+    for (const auto& read : reads->all())
+      if (partition::is_prefix_range(read.first.first)) add(read.first, {});
   for (const auto& write : writes.last())
     add({partition::position_of(write.first), {}}, {.exclusive = true});
   if (reads != nullptr)

@@ -128,6 +128,7 @@ bool Attempt::State::must_repeat(Timestamp mark, Timestamp first_snapshot) const
   const bool is_retry = claims.has_claimed() || earlier_.is_reserved || earlier_.failures > 0;
   if (age_ && (options.read_only || (snapshot.is_adopted() && is_retry)))
     first_snapshot = std::min(first_snapshot, Timestamp(age_.value() | kTie));
+  if (earlier_.listed_at) first_snapshot = std::min(first_snapshot, earlier_.listed_at);
   return was_due_before(mark, first_snapshot);
 }
 

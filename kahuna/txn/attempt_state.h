@@ -66,7 +66,9 @@ struct Attempt::State : std::enable_shared_from_this<State> {
         is_first_(!age),
         age_(age),
         earlier_(std::move(restart)),
-        next_{.conflict = earlier_.conflict} {}
+        next_{.conflict = earlier_.conflict,
+              .listed_at = earlier_.listed_at,
+              .due_rounds = earlier_.due_rounds} {}
 
   RequestSender& sender;
   const TransactionOptions options;
@@ -107,6 +109,10 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   std::unexpected<Error> conflict_at(std::string key);
   // Returns whether there was one.
   bool forget_conflict() { return std::exchange(has_conflict_, false); }
+
+  // attempt_listings.cc
+  Result<std::string> list(Suspend s, const ListOptions& how, bool counts,
+                           const std::vector<Range>& ranges);
 
   // attempt_claims.cc
   void lock(const std::string& key, Range range, LockMode how, Callback<void(Result<>)> done);

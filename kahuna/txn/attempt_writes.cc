@@ -59,7 +59,9 @@ void AttemptWrites::add_keeping_expiry(std::string_view key, std::string_view va
 void AttemptWrites::set_events(std::string_view key, std::string events) {
   const auto found = last_.find(key);
   CHECK(found != last_.end());
-  found->second.events = std::move(events);
+  // A partition takes the events of a key's first write.
+  const auto [first, end] = kept_.equal_range(found->first);
+  (first == end ? found->second : first->second).events = std::move(events);
 }
 
 }  // namespace kahuna::txn

@@ -1,5 +1,7 @@
 #include "kahuna/txn/lock_rules.h"
 
+#include "kahuna/partition/format/prefix_ranges.h"
+
 namespace kahuna::txn {
 namespace {
 
@@ -104,6 +106,10 @@ bool waits_for_wide_lock(const LockTerms& request, LockKind kind, Timestamp age)
   if (kind == LockKind::kBarrier) return !request.is_prepare;
   // The large transaction may be waiting for the locks of a session.
   return request.session.session == 0 && age < request.age;
+}
+
+bool is_spared(const LockTerms& request, std::string_view to) {
+  return request.is_of_other_protocol && partition::is_prefix_range_of_redis(to);
 }
 
 LockVerdict meet_waiter(const LockTerms& request) {

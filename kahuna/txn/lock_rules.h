@@ -21,6 +21,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "runtime/ids.h"
@@ -87,6 +88,7 @@ struct LockTerms {
   bool is_prepare = false;
   bool is_piece = false;  // of a large transaction, whose reservation stands for its locks
   bool is_ephemeral = false;
+  bool is_of_other_protocol = false;  // it creates no key of Redis, and passes the locks of a flush
 };
 
 // It would fail after any wait, and could not claim its keys then.
@@ -113,6 +115,8 @@ bool needs_own_lock(const LockTerms& request, const LockTerms& held);
 LockVerdict meet_claim(const LockTerms& write, bool is_old);
 // Whether a wide lock on its keys delays the request.
 bool waits_for_wide_lock(const LockTerms& request, LockKind kind, Timestamp age);
+// Whether the request passes a lock with that end, although the lock covers its key.
+bool is_spared(const LockTerms& request, std::string_view to);
 // For a free key that an older request waits for, together with another one.
 LockVerdict meet_waiter(const LockTerms& request);
 

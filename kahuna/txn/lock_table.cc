@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/partition/format/prefix_ranges.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 
@@ -35,6 +36,15 @@ void LockTable::for_overlapping(const std::string& from, const std::string& to, 
     visit(std::tie(it->first, no_end), it->second);
   for (auto it = ranges_.begin(); it != ranges_.end() && reaches(it->first.first); ++it)
     if (from < it->first.second) visit(std::tie(it->first.first, it->first.second), it->second);
+  // A prefix range and its keys lie apart.
+  if (partition::is_prefix_range(from))
+    for (const auto& [position, queue] : keys_)
+      if (partition::range_covers(from, to, position)) visit(std::tie(position, no_end), queue);
+  if (!to.empty() || ranges_.empty()) return;
+  for (auto it = ranges_.lower_bound({std::string(partition::kPrefixRangeMark), {}});
+       it != ranges_.end() && partition::is_prefix_range(it->first.first); ++it)
+    if (partition::range_covers(it->first.first, it->first.second, from))
+      visit(std::tie(it->first.first, it->first.second), it->second);
 }
 
 LockTable::Queue& LockTable::queue_at(const Name& name) {
@@ -110,7 +120,8 @@ LockTable::Decision LockTable::check(const LockRequest& request, Place place, Ti
     decision.kind = held.terms.kind;
   };
   for (const LockRange& range : request.ranges)
-    for_overlapping(range.from, range.to, [&](auto, const Queue& queue) {
+    for_overlapping(range.from, range.to, [&](auto name, const Queue& queue) {
+      if (is_spared(request.terms, std::get<1>(name))) return;
       for (const Held& held : queue.held) meet(range, held);
     });
   if (!wide_.empty()) meet_wide_locks(request, decision);
@@ -151,7 +162,8 @@ const LockTable::Waiter* LockTable::keeper_of(const LockTerms& terms, const Lock
                                               Place place, std::set<uint64_t>& passed) const {
   const auto is_held = [&](const LockRange& each) { return holds(terms, each); };
   const Waiter* found = nullptr;
-  for_overlapping(range.from, range.to, [&](auto, const Queue& queue) {
+  for_overlapping(range.from, range.to, [&](auto name, const Queue& queue) {
+    if (is_spared(terms, std::get<1>(name))) return;
     for (const auto& [its, exclusive] : queue.waiting) {
       if (found || its >= place) break;
       if ((!exclusive && !range.exclusive) || !passed.insert(its.second).second) continue;

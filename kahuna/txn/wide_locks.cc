@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "kahuna/partition/format/prefix_ranges.h"
 #include "runtime/check.h"
 #include "runtime/hash.h"
 
@@ -17,17 +18,20 @@ void PositionSet::add(std::string_view from, std::string_view to) {
   if (to > end) end = to;
 }
 
-bool PositionSet::contains(std::string_view position) const {
+bool PositionSet::contains(std::string_view position, const LockTerms& request) const {
   return std::ranges::binary_search(hashes, hash64(as_bytes(position))) ||
          std::ranges::any_of(ranges, [&](const auto& range) {
-           return range.first <= position && position < range.second;
+           return partition::range_covers(range.first, range.second, position) &&
+                  !is_spared(request, range.second);
          });
 }
 
 std::optional<LockKind> WideLocks::blocker_of(const LockTerms& request,
                                               std::string_view position) const {
   for (const auto& [owner, lock] : locks_)
-    if (waits_for_wide_lock(request, lock.kind, lock.age) && lock.positions.contains(position))
+    // A barrier is lost by any write that it covers.
+    if (waits_for_wide_lock(request, lock.kind, lock.age) &&
+        lock.positions.contains(position, lock.kind == LockKind::kBarrier ? LockTerms() : request))
       return lock.kind;
   return std::nullopt;
 }

@@ -23,7 +23,7 @@ struct PositionSet {
 
   // `to` empty: `from` alone. The caller sorts the hashes afterwards.
   void add(std::string_view from, std::string_view to);
-  bool contains(std::string_view position) const;
+  bool contains(std::string_view position, const LockTerms& request = {}) const;
 };
 
 struct WideLock {

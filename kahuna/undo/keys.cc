@@ -134,6 +134,9 @@ class KeysUndo {
     importer::StoredKey restored{.name = key,
                                  .value = with_tree(record.value, is_tree ? job_.client.draw() : 0),
                                  .from_redis = record.type == partition::kFlushableType};
+    // Only its creation gives a key the mark of Redis.
+    restored.recreates = present.is_alive && present.type != record.type;
+    if (restored.recreates) restored.if_revision = present.revision;
     restored.deadline = record.deadline;
     restored.if_absent = !job_.overwrites && !present.is_alive;
     if (!job_.overwrites && present.is_alive) restored.if_revision = present.revision;

@@ -11,7 +11,7 @@ from typing import Any
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import TIMEOUT_S, Cluster, until
-from harness.resp import Argument, Client, ErrorReply
+from harness.resp import Argument, Client, ErrorReply, encode
 from redis_loads import Channel, Limiter, Queue
 
 PROGRAM = sys.argv.pop(1)
@@ -122,9 +122,8 @@ class AcrossNodes(Nodes):
 
     def empty(self) -> None:
         self.clients[0]("FLUSHALL")
-        for key in self.clients[0]("KEYS", "*"):  # An import writes the strings of database 0 as native keys.
-            self.assertEqual(self.clients[0]("TYPE", key), "string")
-            self.clients[0]("DEL", key)
+        self.clients[0]("DEL", "native", "recreated")
+        self.assertEqual(self.clients[0]("KEYS", "*"), [])
 
     def await_blocked(self, node: int, count: int) -> None:
         until(
@@ -182,9 +181,77 @@ class AcrossNodes(Nodes):
     def test_flushdb_leaves_native_keys(self) -> None:
         self.cli("put", "native", "stays")
         fill_all_types(self.clients[0], b"cached ", 500)
+        self.cli("put", "recreated", "goes")
+        self.clients[0]("SET", "edited", "goes")
+        self.cli("put", "edited", "goes too")
+        self.clients[0]("APPEND", "native", "!")
+        self.clients[0]("EVAL", "redis.call('del', KEYS[1]) return redis.call('set', KEYS[1], 1)", 1, "recreated")
         self.clients[1]("FLUSHDB")
         self.assertEqual(self.clients[2]("KEYS", "*"), [b"native"])
-        self.assertEqual(self.cli("get", "native").strip(), b"stays")
+        self.assertEqual(self.cli("get", "native").strip(), b"stays!")
+
+    def test_an_undo_restores_the_creator_of_a_key(self) -> None:
+        self.cli("put", "native", "stays")
+        self.clients[0]("SET", "recreated", "goes")
+        before = self.cluster.json("backup", f"{self.cluster.directory}/creators")["version"]
+        self.clients[0]("DEL", "native", "recreated")
+        self.clients[0]("SET", "native", "wrong")
+        self.cli("put", "recreated", "wrong")
+        for prefix in "native", "recreated":
+            self.cli("undo", prefix, "--as-of", str(before))
+        self.clients[1]("FLUSHDB")
+        self.assertEqual(self.clients[2]("MGET", "native", "recreated"), [b"stays", None])
+
+    def test_a_script_that_lists_keys_is_atomic(self) -> None:
+        script = "if #redis.call('keys', ARGV[1]) > 0 then return 0 end redis.call('set', KEYS[1], 1) return 1"
+        for room in range(10):
+            for seat, client in enumerate(self.clients):
+                client.send("EVAL", script, 1, f"room{room}:{seat}", f"room{room}:*")
+            self.assertEqual(sorted(client.reply() for client in self.clients), [0, 0, 1])
+
+    def test_watch_notices_changes_that_cancel_out(self) -> None:
+        watcher, other, _ = self.clients
+        other("SET", "lasting", 1)
+        for key, calls in {
+            "string": "redis.call('set', KEYS[1], 1) redis.call('del', KEYS[1])",
+            "list": "redis.call('rpush', KEYS[1], 1) redis.call('lpop', KEYS[1])",
+            "lasting": "redis.call('expire', KEYS[1], 100) redis.call('persist', KEYS[1])",
+        }.items():
+            watcher("WATCH", key)
+            other("EVAL", calls, 1, key)
+            watcher("MULTI")
+            watcher("SET", "result", 1)
+            self.assertIsNone(watcher("EXEC"), key)
+
+    def test_a_script_counts_the_receivers_of_its_messages(self) -> None:
+        self.clients[1]("SUBSCRIBE", "news:1")
+        self.clients[2]("PSUBSCRIBE", "news:1*")
+        script = "local all = {} for i = 1, 12 do all[i] = redis.call('publish', 'news:' .. i, '') end return all"
+        self.assertEqual(self.clients[0]("EVAL", script, 0), [2, *[0] * 8, 1, 1, 1])
+
+    def test_a_message_leaves_before_the_later_writes_of_its_pipeline(self) -> None:
+        client, subscriber, reader = self.clients
+        subscriber("SUBSCRIBE", "news")
+        for turn in range(40):
+            message: tuple[Argument, ...] = ("PUBLISH", "news", turn)
+            if turn % 2:
+                message = ("EVAL", "redis.call('publish', 'news', 1)", 0)
+            writes = [("HSET", f"state{number}", "turn", turn) for number in range(6)]
+            client.socket.sendall(b"".join(encode(*command) for command in (message, *writes)))
+            while reader("HGET", "state0", "turn") != b"%d" % turn:
+                pass
+            self.assertEqual([subscriber("PING")[0], subscriber.reply()[0]], [b"message", b"pong"])
+            for _ in range(1 + len(writes)):
+                client.reply()
+
+    def test_info_counts_the_keys_that_expire(self) -> None:
+        client = self.connect(0, 2)
+        client("MSET", "a", 1, "b", 1, "c", 1)
+        for key, seconds in ("a", 100_000), ("b", 300_000):
+            client("EXPIRE", key, seconds)
+        self.assertRegex(client("INFO", "keyspace"), rb"db2:keys=3,expires=2,avg_ttl=(1999|2000)\d{5}\r")
+        script = "redis.call('persist', 'a') redis.call('set', 'd', 1) return redis.call('info', 'keyspace')"
+        self.assertRegex(client("EVAL", script, 0), rb"db2:keys=4,expires=1,avg_ttl=(2999|3000)\d{5}\r")
 
     def test_a_key_is_never_read_after_its_end(self) -> None:
         for turn in range(30):

@@ -93,7 +93,7 @@ class Inspection(WithOneNode):
         self.assertEqual(len(self.done("export", "old:").splitlines()), 40)
         tool("SCAN", 0, "MATCH", "old:*", "TYPE", "string", "COUNT", 1000)
         for number in range(40):
-            for words in ("OBJECT", "IDLETIME"), ("MEMORY", "USAGE"), ("TTL",):
+            for words in ("OBJECT", "ENCODING"), ("MEMORY", "USAGE"), ("TTL",):
                 tool(*words, f"old:{number}")
         tool("CLIENT", "NO-TOUCH", "ON")
         tool("MGET", *(f"old:{number}" for number in range(40)))

@@ -1,6 +1,8 @@
 // Names, counts and deadlines: what they answer, and how many rows that takes.
 #include <gtest/gtest.h>
 
+#include "kahuna/partition/format/hidden_keys.h"
+#include "kahuna/partition/format/prefix_ranges.h"
 #include "kahuna/partition/format/rows.h"
 #include "kahuna/partition/indexes/derived.h"
 #include "kahuna/partition/indexes/head_cache.h"
@@ -86,6 +88,32 @@ TEST_F(Indexes, OnePagePassesAnyNumberOfDeadKeys) {
   EXPECT_EQ(page.count, 1U);
   EXPECT_EQ(page.cursor, "");
   EXPECT_EQ(state().count(now()).value(), 2U);
+}
+
+TEST_F(Indexes, APrefixChangesOnlyByItsCreationsAndDeletions) {
+  fill("seat", 3);
+  const Timestamp first = now();
+  run({.key = key("seat", 0), .value = "updated"});
+  run({.key = "other"});
+  run({.key = database_key(1, "seat")});
+  const Timestamp unchanged = now();
+  run({.key = "seat/new"});
+  const Timestamp created = now();
+  remove("seat", 1, 2);
+  const auto holds = [&](std::string_view prefix, Timestamp since, Timestamp at, bool of_redis) {
+    const auto [from, to] = prefix_range(prefix, of_redis);
+    size_t rows = 100;
+    return state().has_same_names({from, to}, since, at, rows).value();
+  };
+  // A restart forgets the recent changes.
+  for (int restarts = 0; restarts < 2; ++restarts, store_.write(), store_.reopen()) {
+    EXPECT_TRUE(holds("seat", first, unchanged, false));
+    EXPECT_FALSE(holds("", first, unchanged, false));
+    EXPECT_FALSE(holds(database_key(1, ""), first, unchanged, false));
+    EXPECT_FALSE(holds("seat", unchanged, created, false));
+    EXPECT_FALSE(holds("seat", created, now(), false));
+    EXPECT_TRUE(holds("", first, now(), /*of_redis=*/true));
+  }
 }
 
 TEST_F(Indexes, OneEntryValidatesARangeWithAnyNumberOfDeadKeys) {

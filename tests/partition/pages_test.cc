@@ -34,6 +34,10 @@ class RedisKeys : public ::testing::Test {
   }
   bool has(const std::string& key) { return state().get(key).value().has_value(); }
   void save() { store_.write(); }
+  void restart() {
+    store_.write();
+    store_.reopen();
+  }
   StateMachine& state() { return store_.machine(); }
 
  private:
@@ -109,6 +113,39 @@ TEST_F(RedisKeys, DeletionOfRedisLeavesOtherKeys) {
     run({.kind = kind_of(RequestKind::RedisDelete), .key = key});
     EXPECT_EQ(has(key), key != "marked") << key;
   }
+}
+
+TEST_F(RedisKeys, KeyKeepsTheMarkOfItsCreator) {
+  for (const bool is_of_redis : {false, true}) {
+    const std::string edited = is_of_redis ? "a" : "b", expired = edited + "2";
+    run(put(edited, 0, is_of_redis), kCreatorMarkLevel);
+    run(put(edited, 0, !is_of_redis), kCreatorMarkLevel);
+    run(put(expired, 10, is_of_redis), kCreatorMarkLevel);
+    run(put(expired, 0, !is_of_redis), kCreatorMarkLevel);
+    for (const std::string& key : {edited, expired})
+      run({.kind = kind_of(RequestKind::RedisDelete), .key = key}, kCreatorMarkLevel);
+    EXPECT_EQ(has(edited), !is_of_redis);
+    EXPECT_EQ(has(expired), is_of_redis);
+  }
+}
+
+TEST_F(RedisKeys, CountsOfLevel12GetTheirExpiringKeysAfterARestart) {
+  using Counts = std::vector<std::pair<int64_t, double>>;
+  const SemanticLevel earlier(12);
+  for (const std::string& key : {std::string("a"), std::string("b"), database_key(2, "c")})
+    run(put(key, 60'000, true), earlier);
+  run(put("b", 0, true), earlier);
+  const Counts expected{{1, 51'000}, {0, 0}, {1, 53'000}};
+  EXPECT_EQ(state().count_expiring(LogTime(10'000)), expected);
+  restart();
+  EXPECT_EQ(state().count(kLatest).value(), 2U);
+  EXPECT_FALSE(state().is_derived());
+  while (!state().is_derived()) ASSERT_TRUE(state().derive(100));
+  EXPECT_EQ(state().count_expiring(LogTime(10'000)), expected);
+  run(put("d", 0, true), kListingReadsLevel);
+  restart();
+  EXPECT_TRUE(state().is_derived());
+  EXPECT_EQ(state().count_expiring(LogTime(10'000)), expected);
 }
 
 TEST_F(RedisKeys, WriteExpiresItsKeyFirst) {

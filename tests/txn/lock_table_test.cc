@@ -5,6 +5,8 @@
 
 #include <utility>
 
+#include "kahuna/partition/format/prefix_ranges.h"
+
 namespace kahuna::txn {
 namespace {
 
@@ -66,6 +68,31 @@ TEST_F(LockTableTest, SharedLocksLieBesideEachOtherAndExclusiveOnesAlone) {
   EXPECT_TRUE(lock(lock_request(30, "e", "f"))) << "ranges end before their last position";
   EXPECT_TRUE(lock(lock_request(40, "a", "b")));
   EXPECT_FALSE(lock(lock_request(50, "e", "f", /*exclusive=*/false)));
+}
+
+TEST_F(LockTableTest, TheClaimOfAPrefixDelaysOnlyTheWritersOfItsNames) {
+  const auto claim = [&](uint64_t age, std::string_view prefix, bool of_redis) {
+    const auto [from, to] = partition::prefix_range(prefix, of_redis);
+    const Timestamp its(age);
+    return lock(
+        {{.kind = LockKind::kClaim, .owner = automatic_owner(its), .age = its}, {{from, to}}});
+  };
+  const auto write = [](std::string_view key, bool is_of_other_protocol) {
+    LockRequest request = plain_write(partition::position_of(key), "");
+    request.terms.is_of_other_protocol = is_of_other_protocol;
+    return request;
+  };
+  EXPECT_TRUE(claim(10, "seat", /*of_redis=*/false));
+  EXPECT_FALSE(claim(20, "", /*of_redis=*/true));
+  EXPECT_TRUE(lock(write("room", false)));
+  EXPECT_FALSE(lock(write("seat/1", true)));
+  wait(1, write("seat2", false));
+  table_.release(automatic_owner(Timestamp(10)));
+  EXPECT_EQ(resolve(), Numbers{1});
+  EXPECT_TRUE(claim(20, "", /*of_redis=*/true));
+  EXPECT_FALSE(lock(write("room", false)));
+  EXPECT_TRUE(lock(write("room", true)));
+  EXPECT_TRUE(lock(write("__kahuna:~db1:room", false)));
 }
 
 TEST_F(LockTableTest, TheWriteOfASessionWaitsForTheClaimThatTookItsLock) {

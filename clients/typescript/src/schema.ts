@@ -318,6 +318,8 @@ export interface List {
   counts: boolean;
   namesOnly: boolean;
   reportsDue: boolean;
+  dueBefore: bigint;
+  ofRedis: boolean;
 }
 export const List = new Table<List>([
   ['prefix', 0, 'bytes', EMPTY],
@@ -326,6 +328,8 @@ export const List = new Table<List>([
   ['counts', 3, '?', false],
   ['namesOnly', 4, '?', false],
   ['reportsDue', 5, '?', false],
+  ['dueBefore', 6, 'Q', 0n],
+  ['ofRedis', 7, '?', false],
 ]);
 
 export interface Listed {
@@ -580,6 +584,8 @@ export interface TxnRead {
   hasSum: boolean;
   sum: bigint;
   identity: bigint;
+  start: Buffer;
+  end: Buffer;
 }
 export const TxnRead = new Table<TxnRead>([
   ['from', 0, 'bytes', EMPTY],
@@ -589,6 +595,8 @@ export const TxnRead = new Table<TxnRead>([
   ['hasSum', 4, '?', false],
   ['sum', 5, 'Q', 0n],
   ['identity', 6, 'Q', 0n],
+  ['start', 7, 'bytes', EMPTY],
+  ['end', 8, 'bytes', EMPTY],
 ]);
 
 export interface Write {

@@ -60,12 +60,14 @@ Result<> fit_for_keyspace(KeyEntry& entry, std::string_view lease) {
 
 // The database and the elements of a key of Redis clients.
 Result<> read_redis_fields(NamedFields& fields, const Json& object, KeyEntry& entry) {
-  const std::string_view text = console::trimmed(fields["redis_db"]);
+  std::string_view text = console::trimmed(fields["redis_db"]);
+  if (text.ends_with(".0")) text.remove_suffix(2);  // as data frames write a column with gaps
   int database = 0;
   if (std::from_chars(text.begin(), text.end(), database).ptr != text.end() || database < 0 ||
       database >= partition::kDatabases || text.size() > 2)
     return bad_entry("'redis_db' must be a number from 0 to 15");
   if (!entry.key.empty()) entry.key = partition::database_key(database, entry.key);
+  entry.is_of_redis = !text.empty() || fields.contains("redis_type");
   if (!fields.contains("redis_type")) return {};
   const bool is_base64 = object["elements_base64"].kind != Json::Kind::kNull;
   return read_elements(fields["redis_type"], object[is_base64 ? "elements_base64" : "elements"],
@@ -75,9 +77,10 @@ Result<> read_redis_fields(NamedFields& fields, const Json& object, KeyEntry& en
 Result<KeyEntry> entry_of(NamedFields fields, const Json& object, bool for_keyspace) {
   KeyEntry entry;
   ASSIGN_OR_RETURN(entry.key, bytes_named(fields, "key"));
-  if (for_keyspace && (fields.contains("redis_type") || fields.contains("redis_db")))
-    return bad_entry("a keyspace holds no databases or collections of Redis");
+  const size_t key_bytes = entry.key.size();
   RETURN_IF_ERROR(read_redis_fields(fields, object, entry));
+  if (for_keyspace && (fields.contains("redis_type") || entry.key.size() != key_bytes))
+    return bad_entry("a keyspace holds no databases or collections of Redis");
   if (!entry.has_parts()) {
     ASSIGN_OR_RETURN(entry.value, bytes_named(fields, "value"));
   }
@@ -302,11 +305,17 @@ std::string csv_line(const KeyEntry& entry) {
                      ttl);
 }
 
+std::string marked_csv_line(const KeyEntry& entry) {
+  std::string line = csv_line(entry);
+  const bool is_marked = entry.is_of_redis && !line.ends_with(",json\n");
+  return line.insert(line.size() - 1, is_marked ? ",0" : ",");
+}
+
 std::string json_line(const KeyEntry& entry) {
   Object out;
   const auto [database, key] = partition::split_database(entry.key);
   out.text_or_bytes("key", key);
-  if (database != 0) out.number("redis_db", database);
+  if (database != 0 || (entry.is_of_redis && !entry.has_parts())) out.number("redis_db", database);
   if (!entry.has_parts())
     out.text_or_bytes("value", entry.value);
   else

@@ -24,11 +24,16 @@ struct KeyEntry {
   std::vector<collections::Item> elements = {};
   std::shared_ptr<const collections::WholeStream> stream = {};  // in place of the elements
 
+  bool is_of_redis = false;  // a Redis client has created it, so FLUSHDB deletes it
+
   bool has_parts() const { return stream || !elements.empty(); }
 };
 
 inline constexpr std::string_view kCsvHeader = "key,value,ttl_ms,encoding\n";
 std::string csv_line(const KeyEntry& entry);
+// Outside keyspaces, a further column marks the strings of Redis in database 0.
+inline constexpr std::string_view kMarkedCsvHeader = "key,value,ttl_ms,encoding,redis_db\n";
+std::string marked_csv_line(const KeyEntry& entry);
 std::string json_line(const KeyEntry& entry);
 
 // Reads either format from decoded text (text/encoding.h), a piece at a time. The keys are within the

@@ -28,7 +28,7 @@ Result<std::string> build(importer::PageStore& storage, const KeyEntry& entry) {
 
 Result<> add_entry(Suspend s, importer::KeyWriter& writer, importer::PageStore& pages,
                    const KeyEntry& entry) {
-  importer::StoredKey key{.name = entry.key};
+  importer::StoredKey key{.name = entry.key, .from_redis = entry.is_of_redis};
   ASSIGN_OR_RETURN(key.value, build(pages, entry));
   const Clock& clock = s.fibers().clock();
   key.expire_after(

@@ -16,19 +16,23 @@ namespace kahuna::gateway::redis {
 struct Connection::OpenBatch {
   std::vector<Pipelined> commands;
   size_t jobs = 0, bytes = 0, reads = 0;
-  bool writes = false;
+  bool writes = false, publishes = false;
 
   void add(Pipelined command) {
     for (const CountedPtr<Entry>& each : command.commands()) bytes += each->size();
     jobs += command.commands().size();
     const bool is_write = command.writes();
     writes |= is_write;
+    for (const CountedPtr<Entry>& each : command.commands())
+      publishes |= each->command->run_in_scope == publish;
     if (!is_write && command.entry->command->run_in_scope != publish) ++reads;
     commands.push_back(std::move(command));
   }
-  // The commit validates the reads of a batch that writes, so it takes few of them.
+  // The commit validates the reads of a batch that writes, so it takes few of them. A write waits
+  // until the messages ahead of it have left (RT6).
   bool has_room(size_t more_jobs, size_t more_bytes, bool is_write) const {
     return jobs + more_jobs <= kTogetherMax && bytes + more_bytes <= kTogetherBytesMax &&
+           !(publishes && is_write) &&
            (!(writes || is_write) || reads < kReadsTogetherMax + (is_write ? 1 : 0));
   }
 };

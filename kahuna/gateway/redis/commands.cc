@@ -97,6 +97,9 @@ Command at_leader(Command command) {
 Command not_for_scripts(Command command) {
   return with(&Command::is_for_scripts, std::move(command), false);
 }
+Command after_commit(Command command) {
+  return with(&Command::follows_commit, std::move(command));
+}
 Command evaluates(std::string_view name, bool writes) {
   const Command command = with(kScriptKeys, scoped(name, -3, eval, needs_to_evaluate));
   return not_for_scripts(at_leader(with(&Command::writes, command, writes)));
@@ -191,12 +194,13 @@ std::vector<Command> server_commands() {
       controls("punsubscribe", -1, Control::kUnsubscribe),
 
       with(&Command::serves_at_start, scoped("info", -1, info, needs_to_inform)),
-      not_for_scripts(
-          with(&Command::serves_at_start, scoped("config", -2, config, needs_to_configure))),
+      after_commit(not_for_scripts(
+          with(&Command::serves_at_start, scoped("config", -2, config, needs_to_configure)))),
       not_for_scripts(scoped("sentinel", -2, sentinel, nullptr)),
       not_for_scripts(with(&Command::serves_at_start, scoped("role", 1, role, nullptr))),
       local("wait", 3, wait),
-      with(&Command::serves_at_start, scoped("slowlog", -2, slowlog, needs_for_slowlog)),
+      after_commit(
+          with(&Command::serves_at_start, scoped("slowlog", -2, slowlog, needs_for_slowlog))),
       not_for_scripts(local("latency", -2, latency)),
       not_for_scripts(local("module", -2, module)),
 
@@ -206,8 +210,8 @@ std::vector<Command> server_commands() {
       with(&Command::is_independent, local("echo", 2, echo)),
       with(&Command::is_independent, setting("select", 2, select)),
       not_for_scripts(setting("client", -2, client)),
-      not_for_scripts(scoped("client|list", -2, client_list, needs_to_list_clients)),
-      not_for_scripts(scoped("client|kill", -3, client_kill, needs_to_list_clients)),
+      after_commit(not_for_scripts(scoped("client|list", -2, client_list, needs_to_list_clients))),
+      after_commit(not_for_scripts(scoped("client|kill", -3, client_kill, needs_to_list_clients))),
       local("command", -1, command),
       local("time", 1, time),
       not_for_scripts(local("cluster", -2, cluster)),

@@ -127,6 +127,19 @@ void add_work(InfoText& out, const NodeFigures& figures) {
   out.line("cluster_enabled", 0);
 }
 
+void add_keyspace(InfoText& out, const std::vector<DatabaseCounts>& counts) {
+  for (size_t i = 0; i < counts.size(); ++i) {
+    const auto& [keys, expiring, ttl_sum_ms] = counts[i];
+    if (keys <= 0) continue;
+    // The partitions count the expiring keys a moment after the snapshot.
+    const int64_t expires = std::clamp<int64_t>(expiring, 0, keys);
+    const double average_ms = expires > 0 ? ttl_sum_ms / static_cast<double>(expiring) : 0;
+    out.line("db" + std::to_string(i),
+             "keys=" + std::to_string(keys) + ",expires=" + std::to_string(expires) +
+                 ",avg_ttl=" + std::to_string(static_cast<int64_t>(std::max(average_ms, 0.0))));
+  }
+}
+
 // A plain INFO does not wait for a cluster that is down.
 void refresh_counts(ServerContext& context) {
   const Time now = context.cluster.host.clock->now();
@@ -134,7 +147,7 @@ void refresh_counts(ServerContext& context) {
   context.counts_until = Time::max();
   context.cluster.spawn("redis counts", [&context](Suspend s) {
     Scope scope{.s = s, .context = context};
-    if (auto counts = count_databases(scope)) context.counts = *std::move(counts);
+    if (auto counts = count_databases(scope, {})) context.counts = *std::move(counts);
     context.counts_until = context.cluster.host.clock->now() + kInfoAgeMax;
     context.counted_keys.all();
   });
@@ -259,8 +272,13 @@ Result<Reply> info(Args args, Scope& scope) {
   if (!is_open || !out.shows("keyspace") ||
       (scope.grants && access::right_on(*scope.grants, "") < access::Right::kRead))
     return out.take();
+  if (scope.txn) {
+    ASSIGN_OR_RETURN(const auto counts, count_databases(scope, all_databases()));
+    add_keyspace(out, counts);
+    return out.take();
+  }
   if (out.names("keyspace")) {
-    ASSIGN_OR_RETURN(context.counts, count_databases(scope));
+    ASSIGN_OR_RETURN(context.counts, count_databases(scope, {}));
   } else {
     constexpr Duration kCountsWait = Duration::millis(200);
     if (args.size() > 1 && context.counts_until != Time::max()) context.counts_until = Time();
@@ -268,11 +286,7 @@ Result<Reply> info(Args args, Scope& scope) {
     if (context.counts_until == Time::max())
       context.counted_keys.wait(scope.s, clock.now() + kCountsWait);
   }
-  // Monitors need all three fields. The partitions do not count the keys that expire.
-  for (size_t i = 0; i < context.counts.size(); ++i)
-    if (context.counts[i] > 0)
-      out.line("db" + std::to_string(i),
-               "keys=" + std::to_string(context.counts[i]) + ",expires=0,avg_ttl=0");
+  add_keyspace(out, context.counts);
   return out.take();
 }
 

@@ -1,4 +1,4 @@
-// Commands over all keys of a database.
+// Commands that read all keys of a database.
 #include <algorithm>
 #include <utility>
 
@@ -114,25 +114,6 @@ Reply scanned(uint64_t cursor, const std::vector<std::string>& keys) {
   return Reply::list({Reply::bulk(std::to_string(cursor)), Reply::list(std::move(items))});
 }
 
-// Inside a transaction it is atomic, and has the transaction's limits.
-Result<> flush_inside(Scope& scope, const std::string& prefix) {
-  std::vector<std::string> names;
-  const auto take = [&](const std::string& name) {
-    names.push_back(name);
-    return names.size() <= kWrittenKeysMax;
-  };
-  RETURN_IF_ERROR(visit_names(scope, prefix, take, [&] { names.clear(); }));
-  if (names.size() > kWrittenKeysMax)
-    return fail(ErrorCode::kTooLarge, "a transaction deletes " + std::to_string(kWrittenKeysMax) +
-                                          " keys at most; flush outside MULTI and scripts");
-  RETURN_IF_ERROR(scope.txn->fetch({names.begin(), names.end()}, /*keeps_values=*/false));
-  for (const std::string& name : names) {
-    RETURN_IF_ERROR(scope.txn->peek(name));
-    if (!prefix.empty() || scope.txn->is_flushable(name)) scope.txn->remove(name);
-  }
-  return {};
-}
-
 }  // namespace
 
 void needs_to_list(Args args, const NeedRight& need) {
@@ -140,10 +121,6 @@ void needs_to_list(Args args, const NeedRight& need) {
   if (is_keyword(args[0], "keys")) options.pattern = args[1];
   if (is_keyword(args[0], "scan")) (void)read_options(args, options);
   need(access::Right::kRead, literal_prefix(options.pattern), true);
-}
-
-void needs_to_flush(Args, const NeedRight& need) {
-  need(access::Right::kWrite, "", true);
 }
 
 Result<Reply> scan(Args args, Scope& scope) {
@@ -179,7 +156,7 @@ Result<Reply> keys(Args args, Scope& scope) {
     found.push_back(Reply::bulk(without_database(name)));
     return bytes <= kListedBytesMax;
   };
-  RETURN_IF_ERROR(visit_names(scope, *prefix, take, [&] {
+  RETURN_IF_ERROR(visit_names(scope, {*prefix}, take, [&] {
     charge.set(charge.bytes() - std::min(charge.bytes(), 2 * std::exchange(bytes, 0)));
     found.clear();
   }));
@@ -190,14 +167,9 @@ Result<Reply> keys(Args args, Scope& scope) {
 }
 
 Result<Reply> dbsize(Args, Scope& scope) {
-  ASSIGN_OR_RETURN(const std::vector<int64_t> counts, count_databases(scope));
-  int64_t count = counts[scope.database];
-  if (!scope.txn) return Reply::integer(count);
-  ASSIGN_OR_RETURN(const auto changed,
-                   scope.txn->changed_names(partition::database_key(scope.database, "")));
-  for (const auto& [name, exists] : changed)
-    if (partition::split_database(name).database == scope.database) count += exists ? 1 : -1;
-  return Reply::integer(count);
+  ASSIGN_OR_RETURN(const auto counts,
+                   count_databases(scope, {partition::database_key(scope.database, "")}));
+  return Reply::integer(counts[scope.database].keys);
 }
 
 // It chooses among the first keys, or among those from a random name on that begins like one of them.
@@ -207,42 +179,16 @@ Result<Reply> randomkey(Args, Scope& scope) {
   const std::string prefix = partition::database_key(scope.database, "");
   NamePage page;
   do {
-    ASSIGN_OR_RETURN(page, list_page(scope, prefix, page.next, kChoices));
+    ASSIGN_OR_RETURN(page, list_page(scope, {prefix}, page.next, kChoices));
   } while (page.keys.empty() && !page.next.empty());
   if (page.keys.empty()) return Reply::nil();
   if (!page.next.empty()) {
     std::string from = page.next.substr(0, random.between(prefix.size(), page.next.size()));
     for (int i = 0; i < 3; ++i) from += static_cast<char>(random.between('0', i == 0 ? 'z' : '9'));
-    ASSIGN_OR_RETURN(const NamePage later, list_page(scope, prefix, from, kChoices));
+    ASSIGN_OR_RETURN(const NamePage later, list_page(scope, {prefix}, from, kChoices));
     page.keys.insert(page.keys.end(), later.keys.begin(), later.keys.end());
   }
   return Reply::bulk(without_database(page.keys[random.below(page.keys.size())]));
-}
-
-// FLUSHDB and FLUSHALL. In database 0 they leave the keys of other programs.
-Result<Reply> flush(Args args, Scope& scope) {
-  if (args.size() > 2 ||
-      (args.size() == 2 && !is_keyword(args[1], "sync") && !is_keyword(args[1], "async")))
-    return syntax_error();
-  RETURN_IF_ERROR(scope.context.cluster.is_upgraded());
-  std::vector<std::string> prefixes{partition::database_key(scope.database, "")};
-  if (is_keyword(args[0], "flushall")) {
-    prefixes.clear();
-    for (int database = 0; database < partition::kDatabases; ++database)
-      prefixes.push_back(partition::database_key(database, ""));
-  }
-  // It goes on after its client has gone.
-  if (!scope.txn) scope.s.charge()->set_abandoned_check({});
-  for (const std::string& prefix : prefixes) {
-    const auto kind = prefix.empty() ? partition::kind_of(partition::RequestKind::RedisDelete)
-                                     : partition::CommandKind::kDelete;
-    const Result<> flushed =
-        scope.txn ? flush_inside(scope, prefix) : delete_prefix(scope, prefix, kind);
-    if (flushed) continue;
-    const bool is_partial = !scope.txn && &prefix != prefixes.data();
-    return fail(is_partial ? ErrorCode::kUnknown : flushed.error().code, flushed.error().text);
-  }
-  return Reply::ok();
 }
 
 }  // namespace kahuna::gateway::redis

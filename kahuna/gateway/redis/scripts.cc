@@ -9,6 +9,7 @@
 #include "kahuna/gateway/redis/cluster/txn_database.h"
 #include "kahuna/gateway/redis/execution/context.h"
 #include "kahuna/gateway/redis/execution/listing.h"
+#include "kahuna/gateway/redis/execution/receiver_counts.h"
 #include "kahuna/gateway/redis/execution/scope.h"
 #include "kahuna/gateway/redis/lua/limits.h"
 #include "kahuna/gateway/redis/lua/shebang.h"
@@ -143,8 +144,10 @@ class ScriptHost final : public lua::Host {
     Result<Reply> reply = run_inside(*command, args, scope_);
     outer_.is_slow |= scope_.is_slow;
     calls_ += scope_.txn->release_reserved() / kBytesInOneCall;
-    // The number of receivers is known only after the commit.
-    if (reply && command->run_in_scope == publish) reply->number = 0;
+    if (reply && command->run_in_scope == publish && reply->kind == Reply::Kind::kInteger) {
+      ASSIGN_OR_RETURN(reply->number,
+                       scope_.receivers->count(scope_, scope_.messages->back().channel));
+    }
     return reply;
   }
 
@@ -247,7 +250,7 @@ Result<Reply> load_script(Scope& scope, std::string_view text) {
 Result<Reply> flush_scripts(Scope& scope) {
   ServerContext& context = scope.context;
   if (context.cluster.is_upgraded()) {
-    RETURN_IF_ERROR(delete_prefix(scope, script_key(""), partition::CommandKind::kDelete));
+    RETURN_IF_ERROR(delete_prefix(scope, {script_key("")}, partition::CommandKind::kDelete));
     context.notices.ask_all(scope.s, make_notice(Notice::kForgetScripts).bytes);
   }
   context.port->scripts.clear();

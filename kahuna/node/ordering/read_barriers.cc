@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/partition/format/prefix_ranges.h"
 #include "kahuna/partition/state/kinds.h"
 
 namespace kahuna::node {
@@ -22,7 +23,7 @@ std::vector<std::string> drawn_at(const partition::Command& command) {
 bool ReadBarriers::Barrier::covers(const std::vector<std::string>& written) const {
   return std::ranges::any_of(written, [this](const std::string& position) {
     return positions.contains(position) || std::ranges::any_of(ranges, [&](const auto& range) {
-             return range.start <= position && position < range.end;
+             return partition::range_covers(range.start, range.end, position);
            });
   });
 }

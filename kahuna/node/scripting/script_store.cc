@@ -184,9 +184,48 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::bucket(bool ephemeral,
   }
 }
 
+Result<std::vector<ScriptStore::Listed>> ScriptStore::prefix_inside(txn::Attempt& attempt,
+                                                                    const std::string& prefix,
+                                                                    bool only_keys, size_t bytes) {
+  constexpr size_t kValuesAtOnce = 16;
+  std::vector<Listed> found;
+  size_t taken = 0;
+  for (txn::Attempt::ListOptions how{.prefix = prefix, .limit = kPageMax};;) {
+    forget_earlier_reads();
+    ASSIGN_OR_RETURN(const std::string body, attempt.list(s_, how));
+    const auto listing = Body<keys::Listing>::read(body);
+    if (!listing) return malformed_reply();
+    const std::vector<const keys::Listed*> items = all((*listing)->items());
+    for (size_t first = 0; first < items.size(); first += kValuesAtOnce) {
+      std::vector<std::string_view> names;
+      for (size_t i = first; i < std::min(first + kValuesAtOnce, items.size()); ++i)
+        names.push_back(view_of(items[i]->key()));
+      std::vector<txn::Attempt::Seen> values;
+      if (!only_keys) {
+        ASSIGN_OR_RETURN(values, attempt.look_all(s_, names));
+      }
+      forget_earlier_reads();
+      for (size_t i = 0; i < names.size(); ++i) {
+        if (!only_keys && !values[i].exists) continue;
+        Seen its = only_keys ? Seen{.exists = true, .revision = items[first + i]->revision()}
+                             : seen(values[i].value, values[i].ttl);
+        taken += names[i].size() + its.value.size();
+        if (taken > bytes) return too_much();
+        found.push_back({std::string(names[i]), std::move(its)});
+      }
+    }
+    how.from = view_of((*listing)->next());
+    if (how.from.empty()) return found;
+    has_stopped_ = limited_ && is_large(world_, found.size(), kLongListKeys);
+    if (has_stopped_) return too_late();
+  }
+}
+
 Result<std::vector<ScriptStore::Listed>> ScriptStore::prefix(bool ephemeral,
                                                              const std::string& prefix,
                                                              const Past& past, size_t bytes) {
+  if (txn::Attempt* attempt = ephemeral ? nullptr : attempt_for(ephemeral, past))
+    return prefix_inside(*attempt, prefix, past.only_keys, bytes);
   std::vector<Listed> found;
   size_t taken = 0;
   forget_earlier_reads();

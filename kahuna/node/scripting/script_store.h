@@ -64,6 +64,8 @@ class ScriptStore final : public script::Store {
   // Null: the read lies outside the attempts.
   txn::Attempt* attempt_for(bool ephemeral, const Past& past) const;
   Result<Seen> read_outside(bool ephemeral, const std::string& key, const Past& past);
+  Result<std::vector<Listed>> prefix_inside(txn::Attempt& attempt, const std::string& prefix,
+                                            bool only_keys, size_t bytes);
   // Empties the charge for responses. The script's own memory counts the data that it has kept.
   void forget_earlier_reads();
   Timestamp time_of(bool ephemeral, const Past& past) const;

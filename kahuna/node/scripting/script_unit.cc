@@ -152,6 +152,8 @@ class Scripts::Unit final : public TxnUnit {
     const bool claims = has_two_attempts() && batch.conflicts() > 0;
     return {.one_partition = is_one,
             .locks = job_->settings.locks && !is_one && !claims,
+            // Only the script's memory limits the keys that it lists.
+            .keys_max = job_->program->has_prefix ? SIZE_MAX : txn::kKeysMax,
             .checks_at_commit = batch.is_shared() && is_one};
   }
 

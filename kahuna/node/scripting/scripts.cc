@@ -497,7 +497,9 @@ Scripts::Context::Context(Scripts& scripts, const Job& job)
 }
 
 Result<> Scripts::take_snapshot(Suspend s, const Job& job, ScriptCall& call) {
-  if (!job.program->has_prefix || job.settings.snapshot_ms != 0) return {};
+  // From that level on the script's attempt has the snapshot, and validates its listings.
+  if (!job.program->has_prefix || job.settings.snapshot_ms != 0 || job.level >= kListingReadsLevel)
+    return {};
   ASSIGN_OR_RETURN(call.at, world_.timestamps.next(s, job.deadline));
   return {};
 }

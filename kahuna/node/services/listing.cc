@@ -23,8 +23,15 @@ std::string reporting_due_keys(const keys::List& list) {
     const auto prefix = bytes_in(builder, view_of(list.prefix()));
     const auto from = bytes_in(builder, view_of(list.from()));
     return keys::CreateList(builder, prefix, from, list.folders(), list.counts(), list.names_only(),
-                            /*reports_due=*/true);
+                            /*reports_due=*/true, list.due_before(), list.of_redis());
   });
+}
+
+template <class Number>
+void add_up(std::vector<Number>& sums, const flatbuffers::Vector<Number>* more) {
+  if (!more) return;
+  sums.resize(std::max<size_t>(sums.size(), more->size()));
+  for (uint32_t i = 0; i < more->size(); ++i) sums[i] += more->Get(i);
 }
 
 }  // namespace
@@ -37,12 +44,13 @@ struct Listing::Pending {
   std::map<std::string, partition::ListItem> found;  // folders of several partitions are one
   std::optional<std::string> bound;                  // some partition's page ends here
   bool counts = false;
-  std::optional<int64_t> count = 0;  // of all keys; none: some partition has not counted
-  std::vector<int64_t> databases;    // as in keys::Listing
+  std::optional<int64_t> count = 0;          // of all keys; none: some partition has not counted
+  std::vector<int64_t> databases, expiring;  // as in keys::Listing
+  std::vector<double> ttl_sums_ms;
   std::optional<Error> error;
   Callback<void(Response&&)> done;
   Timestamp first_snapshot;  // 0: the request has named the snapshot
-  Timestamp due_mark;
+  Timestamp due_before, due_mark;
   int due_rounds = 0;
 
   void clear() {
@@ -50,6 +58,8 @@ struct Listing::Pending {
     bound.reset();
     count = 0;
     databases.clear();
+    expiring.clear();
+    ttl_sums_ms.clear();
     found.clear();
     due_mark = {};
   }
@@ -68,10 +78,9 @@ struct Listing::Pending {
     } else if (counts) {
       count =
           count && (*body)->count() >= 0 ? std::optional(*count + (*body)->count()) : std::nullopt;
-      if (const auto* its = (*body)->databases()) {
-        databases.resize(std::max<size_t>(databases.size(), its->size()));
-        for (uint32_t i = 0; i < its->size(); ++i) databases[i] += its->Get(i);
-      }
+      add_up(databases, (*body)->databases());
+      add_up(expiring, (*body)->expiring());
+      add_up(ttl_sums_ms, (*body)->ttl_sums_ms());
     } else {
       due_mark = txn::earlier_mark(due_mark, txn::due_mark(page));
       if ((*body)->items())
@@ -111,9 +120,16 @@ struct Listing::Pending {
       flatbuffers::Offset<flatbuffers::Vector<uint8_t>> rest;
       if (!next.empty()) rest = bytes(next);
       const auto others = databases.empty() ? 0 : builder.CreateVector(databases);
-      return keys::CreateListing(builder, all, rest, 0, counts ? count.value_or(-1) : -1, others);
+      const auto mortal = expiring.empty() ? 0 : builder.CreateVector(expiring);
+      const auto sums = ttl_sums_ms.empty() ? 0 : builder.CreateVector(ttl_sums_ms);
+      return keys::CreateListing(builder, all, rest, 0, counts ? count.value_or(-1) : -1, others,
+                                 mortal, sums);
     });
-    done(Response{.answer = Answer::kFound, .version = request.at, .age = due_mark, .body = body});
+    done(Response{.answer = Answer::kFound,
+                  .version = request.at,
+                  .at = request.at < kFresh ? request.at : Timestamp(),
+                  .age = due_mark,
+                  .body = body});
   }
 };
 
@@ -138,10 +154,11 @@ void Listing::serve(Request request, Callback<void(Response&&)> done) {
         Response{.error = {ErrorCode::kInvalid, "a listing shows 1 to 1000 keys at a time"}});
   pending->limit = request.limit > 0 ? request.limit : kLimitUsual;
   pending->counts = (*body)->counts();
+  pending->due_before = Timestamp((*body)->due_before());
   pending->deadline = host_.clock->now() + request.timeout;
   pending->done = std::move(done);
   pending->request = std::move(request);
-  if (pending->request.at != kLatest || pending->request.ephemeral) return read_partitions(pending);
+  if (pending->request.at < kFresh || pending->request.ephemeral) return read_partitions(pending);
   pending->request.command.body = reporting_due_keys(**body);
   read_new_snapshot(pending);
 }
@@ -207,7 +224,8 @@ void Listing::read_partitions(const std::shared_ptr<Pending>& pending) {
 }
 
 void Listing::on_pages(const std::shared_ptr<Pending>& pending) {
-  const Timestamp began = pending->first_snapshot ? pending->first_snapshot : pending->request.at;
+  Timestamp began = pending->first_snapshot ? pending->first_snapshot : pending->request.at;
+  if (pending->due_before) began = std::min(began, pending->due_before);
   if (!pending->error && txn::was_due_before(pending->due_mark, began) &&
       ++pending->due_rounds < txn::kDueRoundsMax)
     return expire_due_keys(pending);

@@ -5,6 +5,7 @@
 #include "kahuna/node/transactions/automatic_locks.h"
 #include "kahuna/node/transactions/reservations.h"
 #include "kahuna/node/transactions/write_locks.h"
+#include "kahuna/partition/format/prefix_ranges.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/level_refusal.h"
 #include "runtime/probe.h"
@@ -48,6 +49,11 @@ Result<Body<txn::Claims>> claims_in(const Request& request) {
 txn::LockRange range_to_lock(const txn::Claim& claim, const std::set<std::string_view>& exclusive) {
   txn::LockRange range{text_of(claim.from()), text_of(claim.to()), claim.exclusive()};
   if (range.to.empty()) return range;
+  // A writer's next attempt may create any name with that prefix.
+  if (partition::is_prefix_range(range.from)) {
+    range.exclusive |= !exclusive.empty();
+    return range;
+  }
   if (range.to.ends_with(std::string_view("\0\2", 2))) {
     const std::string last = partition::first_key_at(range.to.substr(0, range.to.size() - 2));
     const std::string bucket(partition::space_of(last));
@@ -76,17 +82,17 @@ class AutomaticLocks::Claiming {
     std::set<std::string_view> exclusive;
     for (const txn::Claim* claim : all(claims.claims()))
       if (claim->exclusive()) exclusive.insert(view_of(claim->from()));
-    for (const txn::Claim* claim : all(claims.claims()))
-      for (txn::LockRange left = range_to_lock(*claim, exclusive);;) {
-        const partition::Descriptor& its = owner.service_.view().map()->owner_of(
-            ephemeral ? partition::space_start(left.from) : left.from);
-        Part& part = parts[its.start];
-        part.partition = its.id;
+    const partition::Map& map = *owner.service_.view().map();
+    for (const txn::Claim* claim : all(claims.claims())) {
+      const txn::LockRange range = range_to_lock(*claim, exclusive);
+      for (auto& [id, pieces] : by_partition(map, {{range.from, range.to}}, ephemeral)) {
+        Part& part = parts[map.find(id)->start];
+        part.partition = id;
         part.is_held |= claim->held();
-        part.ranges.push_back(left);
-        if (ephemeral || its.end.empty() || left.to <= its.end) break;
-        left.from = part.ranges.back().to = its.end;
+        part.ranges.push_back(
+            {std::move(pieces.front().from), std::move(pieces.front().to), range.exclusive});
       }
+    }
     for (auto& [start, part] : parts) parts_.push_back(std::move(part));
   }
 
@@ -301,6 +307,9 @@ Result<Response> AutomaticLocks::acquire(Suspend s, Call& call, Time deadline) {
     wanted.ranges.push_back({lock_position(read.from, request.ephemeral),
                              lock_position(read.to, request.ephemeral), claim->exclusive()});
     if (request.ephemeral) wanted.piece = partition::space_start(read.from);
+    if (const auto* its = service_.view().map()->find(request.partition);
+        its && partition::is_prefix_range(read.from))
+      wanted.piece = its->start;
     if (table && read.to.empty() && table->covers(read.from)) met.push_back({read.from});
   }
   if (claims->renews()) {

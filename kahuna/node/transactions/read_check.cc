@@ -1,8 +1,10 @@
 #include "kahuna/node/transactions/read_check.h"
 
+#include <algorithm>
 #include <map>
 #include <utility>
 
+#include "kahuna/partition/format/prefix_ranges.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
@@ -24,15 +26,19 @@ Result<> validate(const CheckedRead& read) {
   return fail(ErrorCode::kInvalid, "the transaction is malformed");
 }
 
+flatbuffers::Offset<txn::Read> put_checked_read(flatbuffers::FlatBufferBuilder& builder,
+                                                const CheckedRead& read) {
+  const auto from = bytes_in(builder, read.from), to = bytes_in(builder, read.to);
+  const auto start = bytes_in(builder, read.within.start), end = bytes_in(builder, read.within.end);
+  return txn::CreateRead(builder, from, to, read.at.value(), read.revision, read.sum.has_value(),
+                         read.sum.value_or(0), read.identity, start, end);
+}
+
 Request check_request(const ReadCheck& check, PartitionId partition,
                       const std::vector<CheckedRead>& reads) {
   const std::string body = make_body([&](auto& builder) {
     std::vector<flatbuffers::Offset<txn::Read>> list;
-    for (const CheckedRead& read : reads) {
-      const auto from = bytes_in(builder, read.from), to = bytes_in(builder, read.to);
-      list.push_back(txn::CreateRead(builder, from, to, read.at.value(), read.revision,
-                                     read.sum.has_value(), read.sum.value_or(0), read.identity));
-    }
+    for (const CheckedRead& read : reads) list.push_back(put_checked_read(builder, read));
     const txn::Id id{check.id.client, check.id.sequence, check.id.birth.value()};
     return txn::CreateCheck(builder, &id, builder.CreateVector(list));
   });
@@ -65,6 +71,19 @@ std::pair<PartitionId, CheckedRead> first_part(const partition::Map& map, Checke
   const partition::Descriptor& owner = map.owner_of(read.from);
   if (!owner.end.empty() && read.to > owner.end) read.to = owner.end;
   return {owner.id, std::move(read)};
+}
+
+// A part that its partition has refused is divided again, within its own positions.
+void divide_prefix_read(const partition::Map& map, const CheckedRead& read,
+                        std::map<PartitionId, std::vector<CheckedRead>>& parts) {
+  partition::PositionRange left = read.within;
+  if (left.start.empty()) left = {std::string(partition::user_positions()), read.from};
+  while (left.start < left.end) {
+    const partition::Descriptor& owner = map.owner_of(left.start);
+    CheckedRead& part = parts[owner.id].emplace_back(read);
+    part.within = {left.start, owner.end.empty() ? left.end : std::min(left.end, owner.end)};
+    left.start = part.within.end;
+  }
 }
 
 // A sum depends on the order of its keys, so each partition goes on with the sum of the one before.
@@ -116,6 +135,10 @@ std::map<PartitionId, std::vector<CheckedRead>> by_partition(const partition::Ma
                                                              bool ephemeral) {
   std::map<PartitionId, std::vector<CheckedRead>> parts;
   for (CheckedRead& read : reads) {
+    if (partition::is_prefix_range(read.from)) {
+      divide_prefix_read(map, read, parts);
+      continue;
+    }
     do {
       auto [partition, part] = first_part(map, read, ephemeral);
       read.from = part.to;

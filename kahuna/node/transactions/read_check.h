@@ -1,6 +1,8 @@
 // Validates the reads of a transaction at a timestamp, in the partitions that now own them. Runs in a fiber.
 #pragma once
 
+#include <flatbuffers/flatbuffers.h>
+
 #include <map>
 #include <optional>
 #include <string>
@@ -23,6 +25,7 @@ struct CheckedRead {
   int64_t revision = kAnyRevision;
   std::optional<uint64_t> sum = {};
   uint64_t identity = 0;
+  partition::PositionRange within = {};  // of a prefix range's part: the positions that it checks
 };
 
 struct ReadCheck {
@@ -38,6 +41,8 @@ struct ReadCheck {
 CheckedRead checked_read(const txn::Read& read);
 // For the positions that a client names.
 Result<> validate(const CheckedRead& read);
+flatbuffers::Offset<txn::Read> put_checked_read(flatbuffers::FlatBufferBuilder& builder,
+                                                const CheckedRead& read);
 Request check_request(const ReadCheck& check, PartitionId partition,
                       const std::vector<CheckedRead>& reads);
 

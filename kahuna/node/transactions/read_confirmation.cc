@@ -42,10 +42,7 @@ Timestamp certain_timestamp(Suspend s, ReadCheck check, Timestamps& timestamps,
   for (const auto& part : parts)
     raises.push_back(barrier_request(check, part.first, [&](auto& builder, const txn::Id* id) {
       std::vector<flatbuffers::Offset<txn::Read>> list;
-      for (const CheckedRead& read : part.second) {
-        const auto from = bytes_in(builder, read.from), to = bytes_in(builder, read.to);
-        list.push_back(txn::CreateRead(builder, from, to));
-      }
+      for (const CheckedRead& read : part.second) list.push_back(put_checked_read(builder, read));
       return txn::CreateBarrier(builder, id, builder.CreateVector(list));
     }));
   const std::vector<Response> raised =

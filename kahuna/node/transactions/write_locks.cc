@@ -1,10 +1,13 @@
 #include "kahuna/node/transactions/write_locks.h"
 
+#include "kahuna/partition/format/prefix_ranges.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/partition/state/steps.h"
 #include "kahuna/txn/ephemeral_locks.h"
 #include "schemas/body.h"
+#include "schemas/counters_generated.h"
+#include "schemas/keys_generated.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
 
@@ -17,6 +20,20 @@ using txn::kSpacePrefixBytes;
 // Then the waiters meet the intent itself, and recover its transaction.
 constexpr Duration kWriteLasts = Duration::millis(500);
 
+template <class Table>
+bool lacks_mark(const partition::Command& command) {
+  const auto body = Body<Table>::read(command.body);
+  return body && !(*body)->flushable();
+}
+
+// A deletion or an extension does not name its protocol.
+bool is_of_other_protocol(const partition::Command& command) {
+  if (command.kind == partition::kPut) return lacks_mark<keys::Put>(command);
+  if (command.kind == partition::kind_of(partition::RequestKind::Add))
+    return lacks_mark<counters::Add>(command);
+  return command.kind == partition::CommandKind::kSet;
+}
+
 }  // namespace
 
 std::string lock_position(std::string position, bool ephemeral) {
@@ -25,6 +42,7 @@ std::string lock_position(std::string position, bool ephemeral) {
 }
 
 std::string key_of_lock(std::string position) {
+  if (partition::is_prefix_range(position)) return partition::prefix_of_range(position) + "*";
   if (position.find(kEphemeralMark, kSpacePrefixBytes) == kSpacePrefixBytes)
     position.erase(kSpacePrefixBytes, kEphemeralMark.size());
   return partition::first_key_at(position);
@@ -49,9 +67,11 @@ txn::LockRequest lock_request_of(const partition::Command& command, bool ephemer
     terms.may_wound = body.age() != 0;
     terms.session = {client, body.session()};
     terms.restarts = body.restarts();
+    terms.is_of_other_protocol = true;
     if (body.writes()) request.ranges.reserve(body.writes()->size());
     for (const txn::Write* write : all(body.writes())) {
       terms.validates |= write->at() != 0;
+      terms.is_of_other_protocol &= !write->flushable();
       if (!write->follows() || request.ranges.empty() ||
           key_of_lock(request.ranges.back().from) != view_of(write->key()))
         add(view_of(write->key()), true);
@@ -68,6 +88,7 @@ txn::LockRequest lock_request_of(const partition::Command& command, bool ephemer
     const partition::Kind* kind = partition::find_kind(command.kind);
     if (kind && !kind->checks_itself) add(command.key, true);
     terms.validates = is_compare_and_swap(command);
+    terms.is_of_other_protocol = is_of_other_protocol(command);
   } else if (const auto body = Body<txn::Transaction>::read(command.body)) {
     add_transaction(**body, command.operation.client);
     // A node commits a plan over several partitions under an id of its own.

@@ -25,6 +25,8 @@ inline uint32_t limit_of(const Query& query) {
 Result<const Head*> current_record(Change& change);
 // The type of a key's record after a write (hidden_keys.h).
 uint8_t type_written(bool flushable, const Change& change);
+// From kCreatorMarkLevel on, a key keeps the mark that its creator gave it.
+uint8_t type_written(bool flushable, const Head& found, const Change& change);
 // The stored deadline of such a hash is not its own (collections/key_expiry.h).
 bool has_expiring_fields(const Head& head, const Change& change);
 Reply refuse_expiring_fields(const Head& head);

@@ -31,6 +31,11 @@ Result<std::optional<Answer>> resolved_key(StateMachine& state, std::string_view
   Fields fields = stored ? kept_fields(stored->fields, intent.keeps) : Fields();
   if (fields.deadline || fields.lease != 0) return std::nullopt;
   fields.type = intent.flushable ? kFlushableType : uint8_t{0};
+  if (stored && stored->fields.type != fields.type && state.level() >= kCreatorMarkLevel) {
+    // The key keeps its creator's mark, unless it is due at the resolution.
+    if (stored->fields.deadline) return std::nullopt;
+    fields.type = stored->fields.type == kFlushableType ? kFlushableType : uint8_t{0};
+  }
   answer.record = Record{.value = intent.value,
                          .revision = revision,
                          .stamp = state.last_stamp(),

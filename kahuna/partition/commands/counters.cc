@@ -47,7 +47,7 @@ Result<Reply> apply_add(const CommandView& command, Change& change) {
   }
   reply.outcome = Outcome::kDone;
   Fields fields = found->alive ? found->fields : Fields();
-  fields.type = type_written((*body)->flushable(), change);
+  fields.type = type_written((*body)->flushable(), *found, change);
   reply.revision = change.put_copy(change.position(), *found, std::to_string(sum), fields);
   if ((*body)->events()) change.note_events(change.position(), view_of((*body)->events()));
   reply.version = change.version();

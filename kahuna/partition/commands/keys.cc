@@ -6,6 +6,7 @@
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/lease.h"
 #include "kahuna/partition/state/change.h"
+#include "kahuna/partition/state/due_keys.h"
 #include "kahuna/partition/state/joined_strings.h"
 #include "runtime/probe.h"
 #include "runtime/reason_texts.h"
@@ -48,7 +49,7 @@ Result<Reply> put(const CommandView& command, Change& change, const keys::Put* o
     SOMETIMES(partition_condition_fails);
     return unchanged(Outcome::kNotSet, *found);
   }
-  Fields fields{.type = type_written(options && options->flushable(), change)};
+  Fields fields{.type = type_written(options && options->flushable(), *found, change)};
   const bool keeps_ttl = options && options->keep_ttl();
   if (keeps_ttl && has_expiring_fields(*found, change)) return refuse_expiring_fields(*found);
   if (keeps_ttl && found->alive) fields.deadline = found->fields.deadline;
@@ -114,6 +115,13 @@ Reply refuse_expiring_fields(const Head& head) {
 
 uint8_t type_written(bool flushable, const Change& change) {
   return flushable && change.level() >= kDatabasesLevel ? kFlushableType : 0;
+}
+
+uint8_t type_written(bool flushable, const Head& found, const Change& change) {
+  if (found.alive && flushable != (found.fields.type == kFlushableType) &&
+      change.level() >= kCreatorMarkLevel && !is_due(found.fields, change.log_time()))
+    flushable = !flushable;
+  return flushable ? type_written(flushable, change) : 0;
 }
 
 uint64_t time_left(LogTime deadline, LogTime now) {

@@ -27,6 +27,21 @@ Answer blocked_by(const Transactions::Intents::value_type& intent, const Query& 
               BlockedRead{encode_intent_owner(intent.first, intent.second), query})};
 }
 
+const Transactions::Intents::value_type* blocker_of_check(const Transactions& transactions,
+                                                          const PositionRange& range, Timestamp at,
+                                                          const TransactionName& own) {
+  if (!is_prefix_range(range.start)) return transactions.blocker_of(range, at, own);
+  const bool only_of_redis = is_prefix_range_of_redis(range.end);
+  for (const auto& each : transactions.intents()) {
+    const Intent& intent = each.second;
+    if (intent.version <= at && name_of(intent.id) != own &&
+        (!only_of_redis || intent.flushable || intent.deletes) &&
+        range_covers(range.start, range.end, each.first))
+      return &each;
+  }
+  return nullptr;
+}
+
 // The newest record as validation sees it. None: its intent blocks the reader.
 Result<std::optional<StateMachine::Seen>> seen_past(StateMachine& state,
                                                     const std::string& position,
@@ -239,7 +254,7 @@ Result<Answer> read_check(StateMachine& state, const Query& query) {
     }
     if (!has_read(state.descriptor(), *read))
       return fail(ErrorCode::kWrongPartition, "the keys belong to another partition");
-    const auto* intent = state.transactions().blocker_of(range, query.at, own);
+    const auto* intent = blocker_of_check(state.transactions(), range, query.at, own);
     if (intent && intent->second.commit && !read->to() && read->revision() == kAnyRevision &&
         read->identity() == 0 && intent->second.commit.value() <= read->at()) {
       newest = std::max(newest, intent->second.commit);
@@ -262,6 +277,11 @@ Result<Answer> read_check(StateMachine& state, const Query& query) {
       }
     } else if (read->to() && query.at == kLatest) {
       newest = state.last_version();
+    } else if (is_prefix_range(from)) {
+      ASSIGN_OR_RETURN(const bool is_same,
+                       state.has_same_names(range, Timestamp(read->at()), query.at, rows));
+      if (rows == 0) return too_wide();
+      holds = holds && is_same;
     } else if (read->to()) {
       std::string next;
       ASSIGN_OR_RETURN(const bool unchanged,

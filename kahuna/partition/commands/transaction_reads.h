@@ -1,6 +1,7 @@
 // The parts of validation that the commands and the queries of transactions share.
 #pragma once
 
+#include "kahuna/partition/format/prefix_ranges.h"
 #include "kahuna/partition/state/state_machine.h"
 #include "runtime/probe.h"
 #include "schemas/tables.h"
@@ -28,6 +29,8 @@ inline PositionRange range_of(const txn::Read& read) {
 }
 
 inline bool has_read(const Descriptor& partition, const txn::Read& read) {
+  if (is_prefix_range(view_of(read.from())))
+    return !read.start() || partition.covers({text_of(read.start()), text_of(read.end())});
   return read.to() ? partition.covers(range_of(read)) : partition.contains(view_of(read.from()));
 }
 

@@ -193,7 +193,7 @@ Result<Revision> write(Change& change, const std::string& position, std::string_
     return change.put_copy(position, *found, patched(found->value, value), {});
   Fields fields = found->alive ? kept_fields(found->fields, keeps) : Fields();
   if (keeps == Keeps::kDeadline && change.level() < kKeptLeaseLevel) fields.lease = 0;
-  if (keeps != Keeps::kValue) fields.type = type_written(flushable, change);
+  if (keeps != Keeps::kValue) fields.type = type_written(flushable, *found, change);
   if (keeps == Keeps::kNewLease) fields.lease = lease;
   if (ttl_ms > 0) fields.deadline = deadline_of(ttl_ms, change);
   if (keeps != Keeps::kValue) return change.put_copy(position, *found, value, fields);
@@ -454,7 +454,9 @@ bool lies_in(const Descriptor& partition, std::string_view body) {
   const txn::Transaction& transaction = **read;
   if (transaction.ephemeral_reads() || transaction.ephemeral_writes()) return false;
   for (const txn::Read* each : all(transaction.reads()))
-    if (each->to() && !partition.end.empty() && view_of(each->to()) > partition.end) return false;
+    if (is_prefix_range(view_of(each->from())) ||  // PRX3
+        (each->to() && !partition.end.empty() && view_of(each->to()) > partition.end))
+      return false;
   return all_positions(transaction, [&](std::string_view at) { return partition.contains(at); });
 }
 

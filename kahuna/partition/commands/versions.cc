@@ -113,14 +113,23 @@ Result<Answer> list_holds(StateMachine& state) {
   return answer;
 }
 
-Result<Answer> count_keys(StateMachine& state, Timestamp at) {
+Result<Answer> count_keys(StateMachine& state, Timestamp at, LogTime now) {
   ASSIGN_OR_RETURN(const std::optional<uint64_t> count, state.count(at));
   const std::vector<int64_t> databases = count ? state.count_databases(at) : std::vector<int64_t>();
+  std::vector<int64_t> expiring;
+  std::vector<double> ttl_sums_ms;
+  for (const auto& [keys, ttl_sum_ms] : state.count_expiring(now)) {
+    expiring.push_back(keys);
+    ttl_sums_ms.push_back(ttl_sum_ms);
+  }
   return Answer{.body = make_body([&](auto& builder) {
+                  const auto mortal = builder.CreateVector(expiring);
+                  const auto sums = builder.CreateVector(ttl_sums_ms);
                   const auto end = bytes_in(builder, state.descriptor().end);
                   const auto others = databases.empty() ? 0 : builder.CreateVector(databases);
                   return keys::CreateListing(builder, 0, 0, end,
-                                             count ? static_cast<int64_t>(*count) : -1, others);
+                                             count ? static_cast<int64_t>(*count) : -1, others,
+                                             mortal, sums);
                 })};
 }
 
@@ -136,7 +145,7 @@ Result<Answer> read_listing(StateMachine& state, const Query& query) {
   if (!body) return unreadable_body();
   if (view_of((*body)->prefix()) == kHolds) return list_holds(state);
   if ((*body)->counts()) {
-    if (view_of((*body)->prefix()).empty()) return count_keys(state, query.at);
+    if (view_of((*body)->prefix()).empty()) return count_keys(state, query.at, query.now);
     return fail(ErrorCode::kInvalid,
                 "only all keys are counted; list the prefix, or scan its bucket");
   }
@@ -145,7 +154,8 @@ Result<Answer> read_listing(StateMachine& state, const Query& query) {
                                               .limit = limit_of(query),
                                               .folders = (*body)->folders(),
                                               .at = query.at,
-                                              .names_only = (*body)->names_only()}));
+                                              .names_only = (*body)->names_only(),
+                                              .of_redis = (*body)->of_redis()}));
   Answer answer;
   answer.body = make_body([&](auto& builder) {
     std::vector<flatbuffers::Offset<keys::Listed>> items;

@@ -84,7 +84,7 @@ Result<> Derived::drop_rows_of_older_programs() {
   return {};
 }
 
-Result<> Derived::split(const Descriptor& child, Index index, LogTime time,
+Result<> Derived::split(const Descriptor& child, Index index, LogTime time, SemanticLevel level,
                         engine::WriteBatch& batch) {
   batch.append(std::exchange(walked_, {}));
   ASSIGN_OR_RETURN(const bool has_all, deadlines.split(child, time, split_deadlines_, batch));
@@ -99,7 +99,7 @@ Result<> Derived::split(const Descriptor& child, Index index, LogTime time,
   cursor_.clear();
   batch.put(make_indexes_row(child.id, IndexesPart::kProgress), progress_value(index));
   batch.put(make_indexes_row(child.id, IndexesPart::kCounts),
-            counts.split(child.start).collect().value_or(""));
+            counts.split(child.start).collect(level).value_or(""));
   return {};
 }
 
@@ -121,17 +121,18 @@ void Derived::on_write(std::string_view position, const Head& before, const Head
   }
   if (after.alive && !before.alive) tombstones.cut(position);
   if (!before.fields.deadline && !after.fields.deadline) return;
+  counts.on_deadline(position, before, after);
   deadlines.on_write(position, before.fields, after.fields);
   urgent_deadlines.on_write(position, before.fields, after.fields);
 }
 
-void Derived::collect(Index applied, engine::WriteBatch& batch) {
+void Derived::collect(Index applied, SemanticLevel level, engine::WriteBatch& batch) {
   const PartitionId id = descriptor_.id;
   batch.append(std::exchange(walked_, {}));
   names.collect(batch);
   deadlines.collect(batch);
   urgent_deadlines.collect(batch);
-  if (const auto value = counts.collect())
+  if (const auto value = counts.collect(level))
     batch.put(make_indexes_row(id, IndexesPart::kCounts), *value);
   batch.put(make_indexes_row(id, IndexesPart::kProgress), progress_value(applied));
   saving_ = now_;

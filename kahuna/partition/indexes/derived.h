@@ -33,13 +33,14 @@ class Derived {
   // `applied` and `version` are those of the saved state.
   Result<> load(Index applied, Timestamp version);
   // The partition has given its last positions to `child`, at that entry. `batch` takes the rows of both.
-  Result<> split(const Descriptor& child, Index index, LogTime time, engine::WriteBatch& batch);
+  Result<> split(const Descriptor& child, Index index, LogTime time, SemanticLevel level,
+                 engine::WriteBatch& batch);
   // The partition has taken these positions, whose records follow by on_write(). None is above `version`.
   void absorb(const Descriptor& right, Timestamp version);
 
   // `before` is about to be replaced by `after`.
   void on_write(std::string_view position, const Head& before, const Head& after, LogTime now);
-  void collect(Index applied, engine::WriteBatch& batch);
+  void collect(Index applied, SemanticLevel level, engine::WriteBatch& batch);
   void saved();
 
   bool has_all_names() const { return saved_.has_names; }

@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/partition/format/held_keys.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/rows.h"
 #include "kahuna/partition/indexes/names.h"
 #include "kahuna/partition/indexes/scan.h"
+#include "runtime/levels.h"
 #include "runtime/probe.h"
 
 namespace kahuna::partition {
@@ -23,7 +25,54 @@ void add_all(std::vector<int64_t>& databases, const std::vector<int64_t>& more, 
   for (size_t i = 0; i < more.size(); ++i) databases[i] += sign * more[i];
 }
 
+// The deadline that Redis clients see; 0: there is none.
+int64_t own_deadline(const Head& head) {
+  const auto stored = static_cast<int64_t>(head.alive ? head.fields.deadline.value() : 0);
+  return is_held_ttl(stored) ? own_ttl_ms(stored).value_or(0) : stored;
+}
+
 }  // namespace
+
+void KeyCounts::Chunk::add_expiring(std::string_view position, const Head& head, int64_t sign) {
+  const int64_t deadline = own_deadline(head);
+  if (deadline == 0) return;
+  const size_t database = split_database(name_in(position)).database;
+  if (database == 0 && !is_listed(position)) return;
+  if (expiring.size() <= database) expiring.resize(database + 1);
+  expiring[database].keys += sign;
+  expiring[database].deadlines += sign * deadline;
+}
+
+void KeyCounts::Chunk::add_expiring(const Chunk& other, int64_t sign) {
+  expiring.resize(std::max(expiring.size(), other.expiring.size()));
+  for (size_t i = 0; i < other.expiring.size(); ++i) {
+    expiring[i].keys += sign * other.expiring[i].keys;
+    expiring[i].deadlines += sign * other.expiring[i].deadlines;
+  }
+}
+
+void KeyCounts::on_deadline(std::string_view position, const Head& before, const Head& after) {
+  if (own_deadline(before) == own_deadline(after) || !is_user_key(position)) return;
+  Chunk& chunk = std::prev(chunks_.upper_bound(position))->second;
+  if (!chunk.is_counted || chunk.lacks_expiring) return;
+  chunk.add_expiring(position, before, -1);
+  chunk.add_expiring(position, after, 1);
+  has_changed_ = true;
+}
+
+std::vector<std::pair<int64_t, double>> KeyCounts::expiring(LogTime now) const {
+  std::vector<std::pair<int64_t, double>> all;
+  for (const auto& [start, chunk] : chunks_) {
+    if (!chunk.is_counted || chunk.lacks_expiring) continue;
+    all.resize(std::max(all.size(), chunk.expiring.size()));
+    for (size_t i = 0; i < chunk.expiring.size(); ++i) {
+      const auto [keys, deadlines] = chunk.expiring[i];
+      all[i].first += keys;
+      all[i].second += static_cast<double>(deadlines - (keys * static_cast<int64_t>(now.value())));
+    }
+  }
+  return all;
+}
 
 void add_to_database(std::vector<int64_t>& databases, std::string_view position, int64_t keys) {
   const int database = split_database(name_in(position)).database;
@@ -105,6 +154,7 @@ Result<> KeyCounts::refine(engine::Engine& engine, const HeadCache& heads, const
     front.keys += head.alive && is_listed(position) ? 1 : 0;
     if (!head.alive) front.deleted = std::max(front.deleted, head.version);
     if (head.alive) add_to_database(front.databases, position, 1);
+    front.add_expiring(position, head, 1);
     return true;
   };
   while (!skip_to.empty() && (rest.end.empty() || skip_to < rest.end)) {
@@ -115,9 +165,10 @@ Result<> KeyCounts::refine(engine::Engine& engine, const HeadCache& heads, const
   if (!next.empty()) {
     SOMETIMES(chunk_of_counts_is_divided);
     add_all(whole.databases, front.databases, -1);
-    chunks_[next] = whole.is_counted ? Chunk{whole.keys - front.keys, whole.records - front.records,
-                                             true, std::move(whole.databases), whole.deleted}
-                                     : Chunk();
+    whole.add_expiring(front, -1);
+    whole.keys -= front.keys;
+    whole.records -= front.records;
+    chunks_[next] = whole.is_counted ? std::move(whole) : Chunk();
   }
   has_changed_ = true;
   add_up();
@@ -166,7 +217,7 @@ void KeyCounts::join_small_chunks() {
   for (auto it = chunks_.begin(); std::next(it) != chunks_.end();) {
     Chunk& left = it->second;
     const Chunk& right = std::next(it)->second;
-    if (!left.is_counted || !right.is_counted || left.records + right.records > chunk_records_) {
+    if (needs_work(left) || needs_work(right) || left.records + right.records > chunk_records_) {
       ++it;
       continue;
     }
@@ -174,22 +225,29 @@ void KeyCounts::join_small_chunks() {
     left.records += right.records;
     left.deleted = std::max(left.deleted, right.deleted);
     add_all(left.databases, right.databases);
+    left.add_expiring(right, 1);
     chunks_.erase(std::next(it));
   }
 }
 
 // For each chunk four numbers: 1 if it is counted, keys, records, length of its start. The start follows.
-// If the first number has the bit 2, the counts of the databases follow it.
-std::optional<std::string> KeyCounts::collect() {
+// If the first number has the bit 2, the counts of the databases follow it. With the bit 4, its second byte
+// says for how many databases the expiring keys and the sum of their deadlines come last.
+std::optional<std::string> KeyCounts::collect(SemanticLevel level) {
   if (!std::exchange(has_changed_, false)) return std::nullopt;
   join_small_chunks();
   std::string value;
   for (const auto& [start, chunk] : chunks_) {
-    const uint64_t flags = (chunk.is_counted ? 1 : 0) | (chunk.databases.empty() ? 0 : 2);
+    const bool has_expiring = level >= kListingReadsLevel && !chunk.lacks_expiring;
+    const uint64_t flags = (chunk.is_counted ? 1 : 0) | (chunk.databases.empty() ? 0 : 2) |
+                           (has_expiring ? 4 | (chunk.expiring.size() << 8) : 0);
     for (const uint64_t number : {flags, chunk.keys, chunk.records, uint64_t{start.size()}})
       value += make_number_value(number);
     value += start;
     for (const int64_t keys : chunk.databases) value += make_number_value(keys);
+    for (size_t i = 0; has_expiring && i < chunk.expiring.size(); ++i)
+      value += make_number_value(chunk.expiring[i].keys) +
+               make_number_value(chunk.expiring[i].deadlines);
   }
   return value;
 }
@@ -203,10 +261,14 @@ bool KeyCounts::load(std::string_view value) {
     Chunk& chunk = chunks_[std::string(value.substr(kHeaderBytes, number(3)))];
     chunk = {number(1), number(2), (number(0) & 1) != 0};
     const size_t databases = (number(0) & 2) != 0 ? kDatabases : 0;
+    const size_t expiring = (number(0) >> 8) & 0xff;
+    chunk.lacks_expiring = (number(0) & 4) == 0 && chunk.records > 0;
     value.remove_prefix(kHeaderBytes + number(3));
-    if (value.size() < databases * kNumberBytes) return false;
+    if (value.size() < (databases + (2 * expiring)) * kNumberBytes) return false;
     for (size_t i = 0; i < databases; ++i) chunk.databases.push_back(int64_t(number(i)));
     value.remove_prefix(databases * kNumberBytes);
+    for (size_t i = 0; i < expiring; ++i, value.remove_prefix(2 * kNumberBytes))
+      chunk.expiring.push_back({int64_t(number(0)), int64_t(number(1))});
   }
   add_up();
   return value.empty() && !chunks_.empty();

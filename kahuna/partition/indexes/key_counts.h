@@ -2,13 +2,15 @@
 // adds up chunks and reads no record. A split leaves one chunk to count again.
 //
 //   CNT1 a counted chunk holds the exact numbers of the applied state;
-//   CNT2 refine() counts the others, and divides the large ones. So the records of one chunk are quickly read.
+//   CNT2 refine() counts the others, and divides the large ones. So the records of one chunk are quickly read;
+//   CNT3 a row below kListingReadsLevel lacks the expiring keys. refine() counts them after its chunks are loaded.
 #pragma once
 
 #include <map>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "kahuna/engine/engine.h"
@@ -31,12 +33,16 @@ class KeyCounts {
   KeyCounts split(const std::string& start);
   // The position is that of a key.
   void on_write(std::string_view position, const Head& before, const Head& after);
+  // For any write of a record with a deadline.
+  void on_deadline(std::string_view position, const Head& before, const Head& after);
 
   bool is_refined() const { return !has_work_; }
   // Of all listed keys (names.h); nullopt: some chunk is not counted.
   std::optional<uint64_t> total() const { return total_; }
   // Valid with total().
   std::vector<int64_t> databases() const;
+  // Contract: StateMachine::count_expiring.
+  std::vector<std::pair<int64_t, double>> expiring(LogTime now) const;
   // One step. `end` is the partition's.
   Result<> refine(engine::Engine& engine, const HeadCache& heads, const std::string& end);
 
@@ -62,20 +68,28 @@ class KeyCounts {
   void assume_deletions(Timestamp version);
 
   // The value of its row, if it has changed since the last call.
-  std::optional<std::string> collect();
+  std::optional<std::string> collect(SemanticLevel level);
   // False: the value is malformed.
   bool load(std::string_view value);
 
  private:
+  struct Expiring {
+    int64_t keys = 0, deadlines = 0;  // the sum of theirs
+  };
   struct Chunk {
     uint64_t keys = 0;
     uint64_t records = 0;  // of keys, deleted ones included
     bool is_counted = false;
     std::vector<int64_t> databases = {};
-    Timestamp deleted = {};  // no tombstone has a higher version; not saved
+    Timestamp deleted = {};               // no tombstone has a higher version; not saved
+    std::vector<Expiring> expiring = {};  // by database, up to the last one that has had some
+    bool lacks_expiring = false;          // CNT3
+
+    void add_expiring(std::string_view position, const Head& head, int64_t sign);
+    void add_expiring(const Chunk& other, int64_t sign);
   };
   bool needs_work(const Chunk& chunk) const {
-    return !chunk.is_counted || chunk.records > 4 * chunk_records_;
+    return !chunk.is_counted || chunk.lacks_expiring || chunk.records > 4 * chunk_records_;
   }
   void join_small_chunks();
   void add_up();

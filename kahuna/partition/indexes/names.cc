@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "kahuna/partition/format/position.h"
+#include "kahuna/partition/format/prefix_ranges.h"
+#include "kahuna/partition/format/retention_rules.h"
 #include "kahuna/partition/format/rows.h"
 #include "kahuna/partition/indexes/key_counts.h"
 #include "runtime/probe.h"
@@ -155,6 +157,8 @@ void Names::on_write(std::string_view position, const Head& before, const Head& 
   } else if (!before.alive) {
     return;
   }
+  const Head& live = after.alive ? after : before;
+  change.is_of_redis = is_of_redis(live.fields, live.value);
   change.position = position;
   newest_ = std::max(newest_, change.version);
   recent_.push_back(std::move(change));
@@ -163,6 +167,7 @@ void Names::on_write(std::string_view position, const Head& before, const Head& 
 
 void Names::raise_floor(Timestamp version) {
   floor_ = std::max(floor_, version);
+  redis_floor_ = std::max(redis_floor_, version);
   gaps_.clear();
 }
 
@@ -188,7 +193,10 @@ void Names::saved() {
   while (recent_.size() > unsaved_ + std::min(kept_min_, kOldChangesMax) &&
          (recent_.front().time.value() + kKeptMs < recent_.back().time.value() ||
           recent_.size() > unsaved_ + (kKeptFactor * kept_min_))) {
-    floor_ = std::max(floor_, recent_.front().version);
+    const Change& oldest = recent_.front();
+    floor_ = std::max(floor_, oldest.version);
+    if (oldest.is_of_redis && oldest.what != What::kUpdated && is_listed(oldest.position))
+      redis_floor_ = std::max(redis_floor_, oldest.version);
     recent_.pop_front();
   }
 }
@@ -201,6 +209,19 @@ int64_t Names::growth_since(const PositionRange& range, Timestamp at) const {
         (range.end.empty() || change.position < range.end) && is_listed(change.position))
       growth += change.what == What::kCreated ? 1 : -1;
   return growth;
+}
+
+std::optional<bool> Names::has_changes(const PositionRange& prefix, Timestamp since,
+                                       Timestamp until) const {
+  const bool only_of_redis = is_prefix_range_of_redis(prefix.end);
+  if (since < (only_of_redis ? redis_floor_ : floor_)) return std::nullopt;
+  if (since >= newest_) return false;
+  for (const Change& change : recent_)
+    if (change.version > since && change.version <= until && change.what != What::kUpdated &&
+        (change.is_of_redis || !only_of_redis) &&
+        range_covers(prefix.start, prefix.end, change.position))
+      return true;
+  return false;
 }
 
 void Names::undo_growth(Timestamp at, std::vector<int64_t>& databases) const {

@@ -82,6 +82,10 @@ class Names {
 
   // The listed keys in the range that were created after `at`, less those that were deleted. at >= floor().
   int64_t growth_since(const PositionRange& range, Timestamp at) const;
+  // Whether a key of the prefix range was created or deleted in (since, until]. None: the recent
+  // changes do not reach back so far.
+  std::optional<bool> has_changes(const PositionRange& prefix, Timestamp since,
+                                  Timestamp until) const;
   // Turns the present counts of the databases (key_counts.h) into those at that time. at >= floor().
   void undo_growth(Timestamp at, std::vector<int64_t>& databases) const;
   // An odd version. No creation or deletion up to `at` has a higher odd one.
@@ -95,6 +99,7 @@ class Names {
     Revision revision;  // as in Key
     LogTime time;
     What what;
+    bool is_of_redis = false;  // of a creation or a deletion
   };
   class Candidates;
   void put(const Change& change, engine::WriteBatch& batch) const;
@@ -108,6 +113,7 @@ class Names {
   LazyDeque<Change> recent_;         // in log order
   size_t saving_ = 0, unsaved_ = 0;  // the last ones of recent_
   Timestamp floor_, newest_;         // newest_: of all changes
+  Timestamp redis_floor_;            // as floor_, for the listed keys of Redis alone
   Gaps gaps_;                        // among the engine's live names
 };
 

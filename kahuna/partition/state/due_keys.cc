@@ -38,7 +38,8 @@ Result<> add_due_names(StateMachine& state, const Query& query, LogTime now,
                             .from = view_of((*body)->from()),
                             .limit = limit_of(query),
                             .folders = (*body)->folders(),
-                            .at = query.at};
+                            .at = query.at,
+                            .of_redis = (*body)->of_redis()};
   RETURN_IF_ERROR(list_due(state, request, now, due));
   return {};
 }

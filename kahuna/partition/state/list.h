@@ -21,6 +21,7 @@ struct ListRequest {
   bool names_only = false;  // revisions and versions may be left out
   // If set, it gets the deadlines of the listed keys, and of the first key of each folder.
   std::vector<Mortal>* deadlines = nullptr;
+  bool of_redis = false;  // only collections, and keys with the mark of Redis
 };
 
 struct ListItem {

@@ -313,7 +313,7 @@ void StateMachine::collect(WriteBatch& batch) {
                                                             : Snapshots::kAll);
   state.collect_forgotten(forgotten, batch);
   batch.add_garbage(std::exchange(state.garbage, {}));
-  state.derived.collect(state.applied.index, batch);
+  state.derived.collect(state.applied.index, state.level, batch);
   state.transactions.collect(batch);
   state.collect_operations(batch);
   state.long_replies.collect(batch);

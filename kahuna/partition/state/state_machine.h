@@ -220,6 +220,12 @@ class StateMachine {
   Result<std::optional<uint64_t>> count(Timestamp at);
   // After count() has given a number: the keys of each database beyond 0 (hidden_keys.h). May be empty.
   std::vector<int64_t> count_databases(Timestamp at) const;
+  // Likewise: the keys of each database that have a deadline now, and the sum of their times to live.
+  std::vector<std::pair<int64_t, double>> count_expiring(LogTime now) const;
+  // Whether a prefix range (format/prefix_ranges.h) has the same names at both times. Lists about
+  // `rows` names at most, and counts them down; none left: the answer is not complete.
+  Result<bool> has_same_names(const PositionRange& prefix, Timestamp since, Timestamp now,
+                              size_t& rows);
   // Whether derive() has nothing to do.
   bool is_derived() const;
   bool has_all_deadlines() const;  // else first_mortal() may lack later ones

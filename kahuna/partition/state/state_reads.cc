@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "kahuna/partition/format/prefix_ranges.h"
+#include "kahuna/partition/format/retention_rules.h"
 #include "kahuna/partition/indexes/tombstones.h"
 #include "kahuna/partition/state/due_keys.h"
 #include "kahuna/partition/state/kept_history.h"
@@ -261,11 +263,18 @@ Result<ListPage> StateMachine::list(const ListRequest& request) {
   const auto read = [&](const Names::Key& key) -> Result<Seen> {
     const bool has_details = key.revision.value() >= 0;
     if (key.since && *key.since <= request.at && (has_details || request.names_only) &&
-        !request.deadlines && !state_->heads.contains(key.position))
+        !request.deadlines && !request.of_redis && !state_->heads.contains(key.position))
       return Seen{key.revision, has_details ? *key.since : Timestamp(), true};
     // A long listing would evict the heads of all hot keys.
     ASSIGN_OR_RETURN(const Head head, state_->head_at(key.position, request.at,
                                                       Markers::kWithoutValue, /*caches=*/false));
+    if (request.of_redis && !is_of_redis(head.fields, head.value)) {
+      if (!head.alive || !head.value.empty()) return Seen();
+      // A short retention drops the mark with the value, and the key's newest write still has it.
+      ASSIGN_OR_RETURN(const Head newest,
+                       state_->head_at(key.position, kLatest, Markers::kWithoutValue, false));
+      if (!is_of_redis(newest.fields, newest.value)) return Seen();
+    }
     if (request.deadlines && head.alive && has_time_to_live(head.fields))
       request.deadlines->push_back({head.fields.deadline, key.position});
     return Seen{head.revision, head.version, head.alive};
@@ -291,6 +300,40 @@ std::vector<int64_t> StateMachine::count_databases(Timestamp at) const {
   std::vector<int64_t> counts = state_->derived.counts.databases();
   state_->derived.names.undo_growth(at, counts);
   return counts;
+}
+
+std::vector<std::pair<int64_t, double>> StateMachine::count_expiring(LogTime now) const {
+  return state_->derived.counts.expiring(now);
+}
+
+Result<bool> StateMachine::has_same_names(const PositionRange& prefix, Timestamp since,
+                                          Timestamp now, size_t& rows) {
+  if (const auto changed = state_->derived.names.has_changes(prefix, since, now)) return !*changed;
+  if (!since) return false;
+  SOMETIMES(validation_lists_a_prefix);
+  constexpr size_t kPageKeys = 1000;
+  const std::string text = prefix_of_range(prefix.start);
+  const auto sum_at = [&](Timestamp at, size_t& left) -> Result<uint64_t> {
+    uint64_t sum = 0;
+    std::string from;
+    do {
+      ASSIGN_OR_RETURN(ListPage page, list({.prefix = text,
+                                            .from = from,
+                                            .limit = kPageKeys,
+                                            .at = at,
+                                            .names_only = true,
+                                            .of_redis = is_prefix_range_of_redis(prefix.end)}));
+      for (const ListItem& item : page.items) sum = add_to_sum(sum, item.key, 0);
+      from = std::move(page.next);
+      left -= std::min(left, from.empty() ? page.items.size() : kPageKeys);
+    } while (!from.empty() && left > 0);
+    return sum;
+  };
+  size_t earlier_rows = rows;
+  ASSIGN_OR_RETURN(const uint64_t before, sum_at(since, earlier_rows));
+  ASSIGN_OR_RETURN(const uint64_t after, sum_at(now, rows));
+  rows = std::min(rows, earlier_rows);
+  return before == after;
 }
 
 }  // namespace kahuna::partition

@@ -47,7 +47,7 @@ Result<> StateMachine::State::split(const Descriptor& child, Index index) {
   transactions.collect(split_rows);
   transactions.end_at(child.start);
   long_replies.end_at(child.start);
-  RETURN_IF_ERROR(derived.split(child, index, log_time, split_rows));
+  RETURN_IF_ERROR(derived.split(child, index, log_time, level, split_rows));
   const auto shared = operations.share();
   write_child(child, index, shared);
   std::erase_if(merges.absorbed, [&](const Descriptor& each) { return each.start > child.start; });

@@ -39,14 +39,13 @@ bool is_refusal(const Value& reply) {
   return reply.is_error() && !reply.is_unknown() && !is_command_error(reply);
 }
 
-// A watched key that ends as it began may have changed unnoticed, since a node merges the writes of a
-// pipeline. An absent key may look changed, since a partition forgets deleted keys.
-bool is_aborted_by_watch(const Store& store, Moment& moment) {
+// An absent key may look changed, since a partition forgets deleted keys.
+bool is_aborted_by_watch(const Store& store, Moment& moment, bool keeps_deletions) {
   bool may_abort = false;
   for (const auto& [key, watched] : store.watched) {
     const Entry* now = store.find(key);
-    if (now ? watched.is_written || watched.before != *now : watched.before.has_value())
-      return true;
+    if (watched.is_written && (now || keeps_deletions)) return true;
+    if (now ? watched.before != *now : watched.before.has_value()) return true;
     may_abort |= watched.is_touched || !now;
   }
   return may_abort && moment.guess();
@@ -60,7 +59,9 @@ Value apply_all(Store& store, const std::vector<Command>& commands, Moment& mome
 
 class SessionChecker {
  public:
-  explicit SessionChecker(bool has_right_clocks) : has_right_clocks_(has_right_clocks) {}
+  explicit SessionChecker(const Transcript& transcript)
+      : has_right_clocks_(transcript.has_right_clocks),
+        keeps_deletions_(transcript.keeps_deletions) {}
 
   // The first reply that no state explains, with the commands that led to it.
   std::optional<std::string> check(const Session& session) {
@@ -177,7 +178,7 @@ class SessionChecker {
       return true;
     }
     return advance(reply, [&](Store& store, Moment& moment) {
-      if (is_aborted_by_watch(store, moment)) return Value::nil();
+      if (is_aborted_by_watch(store, moment, keeps_deletions_)) return Value::nil();
       Value replies = Value::list({});
       for (const Command& command : queue->commands) {
         const size_t i = replies.items.size();
@@ -292,7 +293,7 @@ class SessionChecker {
     return text;
   }
 
-  const bool has_right_clocks_;
+  const bool has_right_clocks_, keeps_deletions_;
   bool has_unknown_choice_ = false;
   std::set<State> states_{State()};
   std::vector<UnknownWrite> unknown_;
@@ -309,7 +310,7 @@ class SessionChecker {
 Judgement check_replies(const Transcript& transcript) {
   Judgement result;
   for (const Session& session : transcript.sessions) {
-    SessionChecker checker(transcript.has_right_clocks);
+    SessionChecker checker(transcript);
     if (std::optional<std::string> text = checker.check(session))
       return {Finding::kViolation, "redis", *std::move(text)};
     result.checked += checker.compared();

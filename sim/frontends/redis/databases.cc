@@ -49,14 +49,23 @@ class DatabaseRound : public Round {
 
   void flush_beside_native_keys() {
     const std::string native = "redis-flush-native", own = "redis-flush-own";
-    expect(fmt::format("MSET {} 1 {}1 1", native, own), "OK");
-    for (const char* write : {"SET {}2 1", "INCR {}3", "RPUSH {}4 a"})
+    const auto set_natively = [&](const std::string& key, const char* value) {
+      const auto start = [&](auto done) {
+        caller().issuer.client().set(key, value, {}, std::move(done));
+      };
+      if (!has_ended() && !await<Result<client::WriteReply>>(suspend(), start)) end();
+    };
+    // Each protocol edits a key that the other has created.
+    const bool keeps_marks = !caller().issuer.state().workload.may_lack(kCreatorMarkLevel);
+    set_natively(native, keeps_marks ? "1" : "2");
+    for (const char* write : {"MSET {}1 1", "SET {}2 1", "INCR {}3", "RPUSH {}4 a"})
       expect(fmt::format(fmt::runtime(write), own), "");
-    const auto written = await<Result<client::WriteReply>>(suspend(), [&](auto done) {
-      caller().issuer.client().set(native, "2", {}, std::move(done));
-    });
+    if (keeps_marks) {
+      constexpr const char* kEdits[] = {"INCR {}", "SET {} 2", "MULTI;INCR {};EXEC"};
+      expect(fmt::format(fmt::runtime(kEdits[random().below(std::size(kEdits))]), native), "");
+      set_natively(own + "1", "2");
+    }
     forget_unknown_write();  // only a flush affects other keys
-    if (!written) return;
     expect(random().chance(1, 4) ? "MULTI;FLUSHDB;EXEC" : "FLUSHDB", "");
     expect(fmt::format("EXISTS {0}1 {0}2 {0}3 {0}4", own), "0");
     expect("GET " + native, "2");
@@ -116,6 +125,11 @@ class DatabaseRound : public Round {
            fmt::format("3 nil v{} v{} {} 0 list 2 {}", first, last, names_.size() + 1,
                        names_.size() - 1));
     names_.erase(first);
+    if (caller().issuer.state().workload.may_lack(kListingReadsLevel)) return;
+    expect(fmt::format("EXPIRE {} 99999", last), "1");
+    const Texts info = call(random().chance(1, 2) ? "INFO keyspace" : "MULTI;INFO keyspace;EXEC");
+    const std::string line = fmt::format("db{}:keys={},expires=1,", database(), names_.size());
+    require(!info.empty() && info[0].contains(line), line);
   }
 
   void list_members() {

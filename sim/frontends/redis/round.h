@@ -41,6 +41,7 @@ class Round {
   Caller& caller() const { return *setup_.caller; }
   RandomStream& random() const { return *setup_.random; }
   int database() const { return setup_.database; }
+  const Setup& setup() const { return setup_; }
 
  private:
   Setup setup_;

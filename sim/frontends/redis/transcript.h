@@ -120,6 +120,8 @@ struct Subscription {
 struct Transcript {
   // Wall clocks differ by less than kWallErrorMs, so the model can predict EXPIREAT and its like.
   bool has_right_clocks = false;
+  // Each deletion leaves a tombstone until the run ends, so WATCH notices a key that came and went.
+  bool keeps_deletions = true;
   std::deque<Session> sessions;
   std::deque<Count> counts;
   std::deque<Push> pushes;

@@ -9,6 +9,7 @@
 #include "sim/frontends/redis/dialogues.h"
 #include "sim/frontends/redis/draws.h"
 #include "sim/frontends/redis/limiter.h"
+#include "sim/frontends/redis/listing_races.h"
 #include "sim/frontends/redis/lists.h"
 #include "sim/frontends/redis/move/moves.h"
 #include "sim/frontends/redis/queue_checker.h"
@@ -35,6 +36,8 @@ class RedisGenerator final : public Generator {
       if (awaits_first_flush(caller_)) run_first_flush(s, caller_, arrival, random);
       if (pool_.is_stopped()) return;
       if ((percent < 42 || awaits_first_flush(caller_)) && skips_private_round(random)) return;
+      if (percent >= 36 && percent < 42 && !issuer_.state().workload.may_lack(kListingReadsLevel))
+        return run_listing_race(s, caller_, arrival, random);
       if (percent < 6 && !issuer_.state().workload.may_lack(kDatabasesLevel))
         return run_database_round(s, caller_, arrival, random);
       if (percent < 14 && !issuer_.state().workload.may_lack(kHeldKeysLevel))
@@ -152,6 +155,8 @@ void prepare(const Spec& spec, WorkloadState& state, const FaultSet& faults,
                                 !faults.has(FaultKind::kClockFreeze) &&
                                 !faults.has(FaultKind::kClockLeap);
   const auto transcript = std::make_shared<Transcript>(has_right_clocks);
+  transcript->keeps_deletions = !state.workload.may_lack(kQueueLevel) &&
+                                state.workload.limits.forget_after > Duration::seconds(600);
   transcript->queue_rounds =
       spec.stream("redis-queues").below(Queues::kStyles) * Queues::kRoundsPerEra;
   transcript->flushes_first = spec.stream("redis-flush").chance(2, 3);

@@ -364,6 +364,8 @@ class List(Table):
     counts: bool = False
     names_only: bool = False
     reports_due: bool = False
+    due_before: int = 0
+    of_redis: bool = False
     LAYOUT = (
         ("prefix", 0, "bytes"),
         ("from_", 1, "bytes"),
@@ -371,6 +373,8 @@ class List(Table):
         ("counts", 3, "?"),
         ("names_only", 4, "?"),
         ("reports_due", 5, "?"),
+        ("due_before", 6, "Q"),
+        ("of_redis", 7, "?"),
     )
 
 
@@ -647,6 +651,8 @@ class TxnRead(Table):
     has_sum: bool = False
     sum: int = 0
     identity: int = 0
+    start: bytes = b""
+    end: bytes = b""
     LAYOUT = (
         ("from_", 0, "bytes"),
         ("to", 1, "bytes"),
@@ -655,6 +661,8 @@ class TxnRead(Table):
         ("has_sum", 4, "?"),
         ("sum", 5, "Q"),
         ("identity", 6, "Q"),
+        ("start", 7, "bytes"),
+        ("end", 8, "bytes"),
     )
 
 

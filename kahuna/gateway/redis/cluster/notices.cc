@@ -101,4 +101,27 @@ std::string Notices::ask_all(Suspend s, const std::string& notice) {
   return answers;
 }
 
+std::vector<std::string> Notices::ask_responsive(Suspend s,
+                                                 const std::vector<std::string>& notices) {
+  // It outlives a fiber that is cancelled.
+  const auto all = std::make_shared<std::pair<std::vector<std::string>, WaitGroup>>();
+  all->first.resize(notices.size());
+  for (const NodeId node : cluster_.service.view().members()) {
+    const bool is_awaited = !silent_.contains(node);
+    if (is_awaited) all->second.add(notices.size());
+    for (size_t i = 0; i < notices.size(); ++i)
+      send(node, notices[i], kNoticeTimeout,
+           lifetime_.guard([this, all, node, i, is_awaited](const node::Response& response) {
+             if (response.ok())
+               silent_.erase(node);
+             else
+               silent_.insert(node);
+             all->first[i] += response.value;
+             if (is_awaited) all->second.done();
+           }));
+  }
+  all->second.wait(s);
+  return all->first;
+}
+
 }  // namespace kahuna::gateway::redis

@@ -5,12 +5,14 @@
 #include <array>
 #include <atomic>
 #include <functional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "kahuna/gateway/redis/cluster/cluster.h"
 #include "kahuna/gateway/redis/protocol/packing.h"
+#include "runtime/timer.h"
 
 namespace kahuna::gateway::redis {
 
@@ -57,6 +59,9 @@ class Notices {
                                   const std::string& notice, Duration extra_time = {});
   // The joined answers of all members that give one in time.
   std::string ask_all(Suspend s, const std::string& notice);
+  // Likewise for each notice, all at once. It does not wait for a member that has failed to answer
+  // its last call.
+  std::vector<std::string> ask_responsive(Suspend s, const std::vector<std::string>& notices);
 
  private:
   struct Handler {
@@ -66,6 +71,8 @@ class Notices {
 
   Cluster& cluster_;
   std::array<Handler, static_cast<size_t>(Notice::kCount)> handlers_;
+  std::set<NodeId> silent_;
+  Lifetime lifetime_;
 };
 
 }  // namespace kahuna::gateway::redis

@@ -154,15 +154,36 @@ bool TxnDatabase::is_flushable(std::string_view key) const {
                                                                     partition::kCollectionBegin)));
 }
 
-Result<std::map<std::string, bool>> TxnDatabase::changed_names(std::string_view prefix) {
-  std::map<std::string, bool> names;
+Result<std::vector<TxnDatabase::Change>> TxnDatabase::changes(std::string_view prefix) {
+  std::vector<Change> changes;
+  std::vector<std::string_view> unread;
   for (auto it = slots_.lower_bound(prefix); it != slots_.end() && it->first.starts_with(prefix);
        ++it) {
-    if (!it->second.removes && !it->second.value) continue;
-    if (!it->second.found) RETURN_IF_ERROR(fetch_at_once({it->first}, false));
-    if (it->second.found->seen.exists == it->second.removes) names[it->first] = !it->second.removes;
+    pacer_.spend(kNameWork);
+    if (!it->second.is_written() || !partition::lies_below(it->first, prefix)) continue;
+    changes.push_back({.name = it->first});
+    if (!it->second.found) unread.push_back(it->first);
+    if (unread.size() == reads_at_once(0, 0))
+      RETURN_IF_ERROR(fetch_at_once(std::exchange(unread, {}), /*keeps_values=*/false));
   }
-  return names;
+  RETURN_IF_ERROR(fetch_at_once(unread, /*keeps_values=*/false));
+  for (Change& change : changes) {
+    const Slot& slot = slot_of(change.name);
+    change.existed = slot.found->state.exists;
+    change.exists = !slot.removes && (slot.value || change.existed);
+    change.is_created = change.exists && (!change.existed || slot.was_removed);
+    change.ttl_before_ms = slot.found->seen.ttl_ms;
+    if (change.exists) change.ttl_ms = slot.sets_expiry ? slot.ttl_ms : change.ttl_before_ms;
+  }
+  return changes;
+}
+
+Result<txn::Attempt*> TxnDatabase::attempt_to_list() {
+  RETURN_IF_ERROR(spend({}));
+  if (progress_.is_fixed()) return fail(ask_for_more_time());
+  if (has_snapshot_) return &attempt_;
+  needs_snapshot_ = true;
+  return fail(ErrorCode::kTimeout, "the transaction lists keys without a snapshot");
 }
 
 Result<Database::Seen> TxnDatabase::read(std::string_view key, bool needs_value) {
@@ -275,10 +296,12 @@ void TxnDatabase::remove(std::string_view key) {
   Slot& slot = slot_to_write(key);
   const bool is_absent = slot.removes || (!slot.value && slot.found && !slot.found->seen.exists);
   if (!is_absent) events_.on_change(key, KeyChange::kRemoval);
+  if (slot.value && !(slot.found && slot.found->state.exists))
+    slot.removed_value = std::move(slot.value);
   slot.value.reset();
   slot.ttl_ms.reset();
   slot.sets_expiry = false;
-  slot.removes = slot.leaves_lease = true;
+  slot.removes = slot.was_removed = slot.leaves_lease = true;
 }
 
 std::shared_ptr<const node::Quotas> TxnDatabase::full_quotas() const {
@@ -349,12 +372,35 @@ void TxnDatabase::write_value(std::string_view key, const Slot& slot) {
   attempt_.replace(key, *slot.value);
 }
 
+size_t TxnDatabase::write_earlier(std::string_view key, Slot& slot) {
+  const SemanticLevel level = cluster_.service.view().level();
+  const bool existed = slot.found && slot.found->state.exists;
+  std::optional<std::string> value = std::exchange(slot.removed_value, std::nullopt);
+  if (slot.removes && value && !existed && level >= kQueueLevel) {
+    // A removal alone would change nothing that WATCH could notice.
+    SOMETIMES(redis_commit_creates_and_deletes_a_key);
+    if (partition::is_tree_of(partition::kStringTree, *value) ||
+        value->size() > partition::kValueBytesMax)
+      value->clear();  // its pages are not written
+    attempt_.put(key, *value);
+  } else if (slot.value && slot.was_removed && existed && !slot.found->flushable &&
+             level >= kCreatorMarkLevel) {
+    // A put alone would leave the key to its earlier creator.
+    value.reset();
+    attempt_.remove(key);
+  } else {
+    return 0;
+  }
+  attempt_.keep_writes();
+  return key.size() + (value ? value->size() : 0);
+}
+
 Result<> TxnDatabase::finish(size_t other_bytes) {
   CHECK(!is_void());           // REC1
   RETURN_IF_ERROR(spend({}));  // a command may have turned such an error into its reply
   CHECK(unadmitted_.empty());
   if (only_drains()) attempt_.mark_as_draining();
-  size_t keys = 0, pages = 0, bytes = 0;
+  size_t keys = 0, pages = 0, earlier = 0, bytes = 0;
   txn::CommitSize commit;  // as the attempt will count it
   for (auto& [key, slot] : slots_) {
     if (slot.found) commit.add(key.size());
@@ -371,6 +417,11 @@ Result<> TxnDatabase::finish(size_t other_bytes) {
     for (size_t left = finish_pages(key, slot, bytes); left > 0; --left, ++pages)
       commit.add(partition::kPagePrefix.size() + partition::kPageDigits + key.size());
     bytes += key.size() + size;
+    if (const size_t more = write_earlier(key, slot); more > 0) {
+      ++earlier;
+      commit.add(key.size());
+      bytes += more;
+    }
     if (slot.removes)
       attempt_.remove(key);
     else if (slot.value)
@@ -380,9 +431,8 @@ Result<> TxnDatabase::finish(size_t other_bytes) {
     if (slot.value) std::string().swap(*slot.value);
   }
   commit.bytes += bytes;
-  return check_size(keys, bytes,
-                    bytes + other_bytes + (keys * kPerKeyBytes) + (pages * kPerPageBytes),
-                    commit.is_large());
+  const size_t table_bytes = ((keys + earlier) * kPerKeyBytes) + (pages * kPerPageBytes);
+  return check_size(keys, bytes, bytes + other_bytes + table_bytes, commit.is_large());
 }
 
 Result<> TxnDatabase::check_size(size_t keys, size_t bytes, size_t entry_bytes, bool needs_pieces) {

@@ -69,10 +69,22 @@ class TxnDatabase final : public Database {
   Error ask_for_more_time();
   // Of a key that was fetched. None: this transaction has written it.
   std::optional<KeyState> state_of(std::string_view key) const;
-  // Whether the key's last write came from a Redis client, after lookup().
+  // Whether FLUSHDB deletes the key in database 0, after lookup().
   bool is_flushable(std::string_view key) const;
-  // The keys with that prefix that this transaction has created (true) or removed (false).
-  Result<std::map<std::string, bool>> changed_names(std::string_view prefix);
+
+  struct Change {
+    std::string_view name;
+    bool existed = false, exists = false;
+    bool is_created = false;  // also after a removal
+    std::optional<int64_t> ttl_before_ms, ttl_ms;
+  };
+  // The written keys that a listing of the prefix may show, ascending. Valid until the run ends.
+  Result<std::vector<Change>> changes(std::string_view prefix);
+  // The attempt, for a listing. An error: it must begin again, alone and with a snapshot. A listing
+  // needs all partitions, and so would expose the other units of a batch to any outage.
+  Result<txn::Attempt*> attempt_to_list();
+  void set_has_snapshot(bool has_snapshot) { has_snapshot_ = has_snapshot; }
+  bool needs_snapshot() const { return needs_snapshot_; }
   // The attempt has read a state that no longer holds.
   bool is_overtaken() const { return is_overtaken_ || attempt_.is_overtaken(); }
   // A commit validates so many revisions at most. An attempt that reads more needs a snapshot.
@@ -147,6 +159,8 @@ class TxnDatabase final : public Database {
     std::optional<std::string> value;  // written
     std::optional<int64_t> ttl_ms;     // likewise, if sets_expiry
     bool sets_expiry = false, removes = false, leaves_lease = false;
+    bool was_removed = false;                  // also if a later write has created it again
+    std::optional<std::string> removed_value;  // written, and then removed
     std::map<collections::PageId, Page> pages;
     size_t pages_unused = 0, pages_used = 0;  // of those that were read ahead
     size_t largest_page = 1;                  // bytes
@@ -189,6 +203,8 @@ class TxnDatabase final : public Database {
   void translate_written(std::string_view key, Slot& slot);
 
   void write_value(std::string_view key, const Slot& slot);
+  // Passes on the write that the slot's last one must not cancel. Returns its size; 0: none.
+  size_t write_earlier(std::string_view key, Slot& slot);
   void set_value(Slot& slot, std::string_view value);
   // The page, and the siblings that are worth the same round trip.
   std::vector<collections::PageId> pages_to_fetch(std::string_view key, collections::PageId id,
@@ -233,6 +249,7 @@ class TxnDatabase final : public Database {
   Lookups lookups_;
   bool is_overtaken_ = false, needs_more_time_ = false;
   bool holds_keys_ = false, counts_lookups_ = false;
+  bool has_snapshot_ = false, needs_snapshot_ = false;
 };
 
 // One numbered database of another Database.

@@ -91,8 +91,9 @@ void TxnDatabase::rewind() {
 void TxnDatabase::Slot::forget_writes() {
   value.reset();
   ttl_ms.reset();
+  removed_value.reset();
   skipped_page.reset();
-  sets_expiry = removes = leaves_lease = has_written_pages = false;
+  sets_expiry = removes = was_removed = leaves_lease = has_written_pages = false;
   std::erase_if(pages, [](const auto& each) { return !each.second.stored; });
   for (auto& [id, page] : pages) page.written.reset();
 }

@@ -92,7 +92,9 @@ struct Command {
   bool inspects = false;         // its reads leave the order of eviction alone
   bool is_for_scripts = true;    // a script may call it
   bool serves_at_start = false;  // with `run_in_scope`: it does not wait until the node serves
-  bool sets_state = false;       // of its connection; later commands depend on it
+  // With `run_in_scope`: no abort could undo it, so in MULTI it runs after the commit.
+  bool follows_commit = false;
+  bool sets_state = false;  // of its connection; later commands depend on it
   // With `run_locally`: it does not depend on the commands ahead of it, and need not wait for them.
   bool is_independent = false;
   // Its rights, in place of those on its keys.

@@ -102,7 +102,8 @@ Result<Reply> object(Args args, Database& db) {
   ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(args[2]));
   if (!seen.exists) return Reply::nil();
   if (verb == "encoding") return Reply::bulk(std::string(encoding_of(seen.value)));
-  return Reply::integer(verb == "refcount" ? 1 : 0);
+  if (verb == "refcount") return Reply::integer(1);
+  return Reply::error("ERR idle time not tracked");  // as in Redis with an LFU policy
 }
 
 Result<Reply> memory(Args args, Database& db) {

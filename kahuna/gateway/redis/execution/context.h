@@ -17,6 +17,7 @@
 #include "kahuna/gateway/redis/commands/commands.h"
 #include "kahuna/gateway/redis/execution/executor.h"
 #include "kahuna/gateway/redis/execution/follow_server.h"
+#include "kahuna/gateway/redis/execution/listing.h"
 #include "kahuna/gateway/redis/execution/pipeline_conflicts.h"
 #include "kahuna/gateway/redis/execution/text_cache.h"
 #include "kahuna/gateway/redis/execution/watch_turns.h"
@@ -108,7 +109,7 @@ struct ServerContext : std::enable_shared_from_this<ServerContext> {
 
   // The last numbers of INFO, and their ends.
   NodeFigures figures;
-  std::vector<int64_t> counts;  // of keys, by database
+  std::vector<DatabaseCounts> counts;
   Time figures_until, counts_until;
   Notify counted_keys;
 

@@ -39,7 +39,7 @@ Result<partition::HeldPage> list_database(Scope scope, const follow::Request& re
   constexpr uint32_t kPageKeys = 1000;
   std::optional<partition::HeldQuery> query = partition::decode_held_query(request.walk);
   if (!query || request.database >= partition::kDatabases) return malformed_follow_request();
-  ASSIGN_OR_RETURN(NamePage names, list_page(scope, partition::database_key(request.database, ""),
+  ASSIGN_OR_RETURN(NamePage names, list_page(scope, {partition::database_key(request.database, "")},
                                              query->after.position, kPageKeys));
   query->after.position = std::move(names.next);
   if (query->after.position.empty()) query.reset();

@@ -4,7 +4,8 @@
 //   PIP1 commands that can run together take one step: reads (read_round.h), additions to one key,
 //       blind writes in one partition, and messages;
 //   PIP2 if many steps remain, all commands are tried as one transaction, which the pipelines of
-//       a loop share. If that is refused, the steps run one by one. Its messages follow its commit;
+//       a loop share. If that is refused, the steps run one by one. Its messages follow its commit,
+//       so it ends before a write that follows one;
 //   PIP3 when the cluster fails to execute a step of a batch that writes, the later steps do not begin;
 //   PIP4 the wide transactions of two loops abort each other over a single key. So a loop with
 //       frequent conflicts sends its pipelines to one common queue, where they share commits;

@@ -79,7 +79,7 @@ Result<NamePage> page_of_range(Scope& scope, const std::string& prefix, const Sc
     Result<NamePage> page = list_range(scope, prefix, walk, count);
     if (page || page.error().code != ErrorCode::kWrongPartition) return page;
   }
-  ASSIGN_OR_RETURN(NamePage page, list_page(scope, prefix, walk.from, count));
+  ASSIGN_OR_RETURN(NamePage page, list_page(scope, {prefix}, walk.from, count));
   std::erase_if(page.keys, [&](const std::string& key) { return !walk.contains(key); });
   return page;
 }
@@ -114,7 +114,7 @@ Result<NamePage> scan_page(Scope& scope, const std::string& prefix, const std::s
   // Older nodes would take the place of a walk for a name.
   const node::NodeView& view = scope.context.cluster.service.view();
   if (place.empty() || scope.txn || count > kWalkedCountMax || view.level() < kNotificationsLevel)
-    return list_page(scope, prefix, place, count);
+    return list_page(scope, {prefix}, place, count);
   walk.first = place;
   walk.enter(*view.map(), partition::position_of_hash(0));
   return continue_walk(scope, prefix, std::move(walk), count);

@@ -9,7 +9,9 @@
 
 namespace kahuna::gateway::redis {
 
+class ReceiverCounts;
 class TxnDatabase;
+struct ListingAttempt;
 
 struct Scope {
   Suspend s;
@@ -19,10 +21,12 @@ struct Scope {
   TxnDatabase* txn = nullptr;
   const access::Grants* grants = nullptr;    // null: all rights
   std::vector<Message>* messages = nullptr;  // leave after the commit
-  bool delays_others = false;                // other clients' units wait for this transaction
-  bool is_slow = false;                      // set by a unit that has ended for that reason
-  Duration earlier_work = {};                // of the units ahead of it in the transaction
-  uint64_t client = 0;                       // outside of a transaction: the id of its Client
+  ReceiverCounts* receivers = nullptr;
+  bool delays_others = false;         // other clients' units wait for this transaction
+  bool is_slow = false;               // set by a unit that has ended for that reason
+  Duration earlier_work = {};         // of the units ahead of it in the transaction
+  uint64_t client = 0;                // outside of a transaction: the id of its Client
+  ListingAttempt* listing = nullptr;  // likewise: of a KEYS or DBSIZE (listing.h)
 };
 
 // Runs a command that has `run` or `run_in_scope` inside the scope's transaction.

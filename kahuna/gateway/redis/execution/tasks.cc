@@ -5,6 +5,23 @@
 #include "kahuna/gateway/redis/execution/scope.h"
 
 namespace kahuna::gateway::redis {
+namespace {
+
+void run_after_commit(Suspend s, ServerContext& context, Queued& queued, uint64_t client) {
+  for (size_t i = 0; i < queued.entries.size(); ++i) {
+    const Entry& entry = *queued.entries[i];
+    if (!entry.command->follows_commit) continue;
+    Scope scope{.s = s,
+                .context = context,
+                .database = entry.database,
+                .grants = entry.grants.get(),
+                .client = client};
+    const Result<Reply> reply = entry.command->run_in_scope(entry.args(), scope);
+    queued.replies[i] = reply ? *reply : reply_of(reply.error());
+  }
+}
+
+}  // namespace
 
 // The charge has no account, so it refuses no response.
 void serve_client(Suspend s, Entry& entry) {
@@ -15,7 +32,9 @@ void serve_client(Suspend s, Entry& entry) {
 Unit unit_of(std::span<const CountedPtr<Entry>> entries) {
   Unit unit;
   for (const CountedPtr<Entry>& entry : entries) {
-    if (entry->command->run || entry->command->run_in_scope) unit.jobs.push_back(entry->job());
+    const Command& command = *entry->command;
+    if (command.run || (command.run_in_scope && !command.follows_commit))
+      unit.jobs.push_back(entry->job());
     if (entry->grants) unit.grants = entry->grants;
     unit.has_turn |= entry->has_turn;
   }
@@ -87,6 +106,7 @@ void run_exec(ServerContext& context, CountedPtr<Entry> exec, Queued queued, Wat
                                                    : submit_watched(s, context, *watcher, unit);
     if (!replies) return exec->reply(reply_of(replies.error()));
     if (!*replies) return exec->reply({.kind = Reply::Kind::kNilList});
+    run_after_commit(s, context, queued, exec->client);
     exec->reply(s, queued.take_reply(**replies));
     for (Pacer pacer(s); !queued.entries.empty(); queued.entries.pop_back())
       pacer.spend(collections::work_of_bytes(0));

@@ -17,7 +17,7 @@ namespace kahuna::gateway::redis {
 // The fiber's waits in queues end when the client of this entry leaves.
 void serve_client(Suspend s, Entry& entry);
 
-// Leaves out the commands that need no cluster.
+// Leaves out the commands that need no cluster, and those that follow the commit.
 Unit unit_of(std::span<const CountedPtr<Entry>> entries);
 
 void run_transaction(ServerContext& context, CountedPtr<Entry> entry);

@@ -6,6 +6,7 @@
 #include "kahuna/gateway/redis/cluster/txn_database.h"
 #include "kahuna/gateway/redis/execution/context.h"
 #include "kahuna/gateway/redis/execution/receipt_notes.h"
+#include "kahuna/gateway/redis/execution/receiver_counts.h"
 #include "kahuna/gateway/redis/execution/scope.h"
 #include "kahuna/node/admission/fiber_permit.h"
 #include "kahuna/node/client/router_sender.h"
@@ -33,6 +34,13 @@ size_t text_bytes_of(std::span<const Reply> replies) {
   size_t bytes = 0;
   for (const Reply& reply : replies) bytes += reply.text.size() + text_bytes_of(reply.items);
   return bytes;
+}
+
+// RT6. Whether the command or EXEC behind that job may write.
+bool may_write_behind(const Unit& unit, const Job& job) {
+  for (const Job& next : std::span(unit.jobs).subspan(&job + 1 - unit.jobs.data()))
+    if (next.command->writes || !next.continues) return next.command->writes;
+  return false;
 }
 
 // One attempt at the units of a batch.
@@ -64,7 +72,12 @@ class SharedRun {
     MemoryCharge& charge = *batch_.sender().charge;
     TxnDatabase db(s_, cluster_, batch_.sender(), *attempt, charge, new_progress());
     if (open_.front()->unit.holds_keys) db.hold_keys();
+    db.set_has_snapshot(reads_snapshot);
     Result<End> end = try_once(*attempt, db);
+    if (db.needs_snapshot()) {
+      batch_.needs_snapshot = true;
+      return End::kAgain;
+    }
     const bool is_large = db.progress().is_large();
     if (!end && !batch_.is_shared()) {
       Execution& only = *open_.front();
@@ -181,8 +194,8 @@ class SharedRun {
       Result<Reply> reply = run_inside(*job.command, job.args, scope);
       if (db.is_void()) {  // REC1
         db.release_reserved();
-        if (scope.is_slow || db.needs_more_time() || db.is_overtaken() || db.has_skipped_enough() ||
-            is_spent(db))
+        if (scope.is_slow || db.needs_more_time() || db.is_overtaken() || db.needs_snapshot() ||
+            db.has_skipped_enough() || is_spent(db))
           break;
       } else {
         RETURN_IF_ERROR(reply);
@@ -191,7 +204,7 @@ class SharedRun {
       }
       if (!unit.is_divisible || job.continues) continue;
       if (!db.is_void()) RETURN_IF_ERROR(admit_by_quotas(db));
-      if (is_spent(db)) break;
+      if (is_spent(db) || (!outcome.messages.empty() && may_write_behind(unit, job))) break;
       scope.earlier_work = db.work();
     }
     if (!db.is_void()) RETURN_IF_ERROR(admit_by_quotas(db));
@@ -241,10 +254,12 @@ class SharedRun {
       Scope scope{.s = s_,
                   .context = context_,
                   .txn = &db,
+                  .receivers = &receivers_,
                   .delays_others = batch_.is_queued(),
                   .earlier_work = db.work()};
       Result<Outcome> outcome = run_unit(each->unit, scope);
       if (db.is_overtaken()) return End::kConflict;
+      if (db.needs_snapshot()) return End::kAgain;
       const bool is_large = db.needs_more_time() || db.reads() > txn::kEntryKeysMax;
       if (each->is_forwarded &&
           (is_large || (each->unit.ticket.since_ns == 0 && FAULT_POINT(redis_unit_seems_large))))
@@ -307,6 +322,7 @@ class SharedRun {
   node::Batch& batch_;
   std::vector<Execution*> open_;
   TxnDatabase::Names to_read_, to_peek_;
+  ReceiverCounts receivers_;
   bool is_over_quota_ = false;  // the unit that has run last
 };
 

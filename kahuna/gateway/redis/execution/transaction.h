@@ -7,7 +7,8 @@
 //   RT4 only a unit that runs alone on its client's node has a deadline that grows. A leader
 //       returns a unit that turns out large, without any effect;
 //   RT5 a unit on its client's node waits in queues until the client leaves. A forwarded unit
-//       leaves them after half of its time, so that a commit has the other half.
+//       leaves them after half of its time, so that a commit has the other half;
+//   RT6 messages leave after the commit. So a divisible unit ends before a write that follows one.
 #pragma once
 
 #include <cstdint>

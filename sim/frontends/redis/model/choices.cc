@@ -57,7 +57,7 @@ Value inspect_object(const Store& store, const Command& command, const Value& re
   const Entry* entry = store.find(command[2]);
   if (!entry) return Value::nil();
   if (command[1] == "REFCOUNT") return Value::integer(1);
-  if (command[1] == "IDLETIME") return Value::integer(0, INT32_MAX);
+  if (command[1] == "IDLETIME") return Value::error("ERR idle time not tracked");
   if (command[1] == "USAGE")
     return Value::integer(1 + std::ssize(entry->text) + std::ssize(entry->fields), INT32_MAX);
   const Command names = command_of(kEncodings[size_t(entry->kind)]);

@@ -85,7 +85,9 @@ class Execution {
     if (holds_collection() && (has("GET", 3) || compares)) return Value::error(kWrongType);
     Value before = get();
     const bool is_allowed = compares ? meets_condition(3) : !has(entry_ ? "NX" : "XX", 3);
-    if (is_allowed) {
+    // An absent key stays untouched if the time is over.
+    const bool is_over = ttl && expiry_of(arguments_[*ttl], arguments_[*ttl + 1]).max_ms <= 0;
+    if (is_allowed && (entry_ || !is_over)) {
       const auto kept = entry_ && has("KEEPTTL", 3) ? entry_->expiry : std::nullopt;
       store_.write(key_) = {.text = arguments_[2], .expiry = kept};
       if (ttl) expire_as(expiry_of(arguments_[*ttl], arguments_[*ttl + 1]));
@@ -491,7 +493,10 @@ bool Store::erase(const std::string& key) {
 }
 
 void Store::set_expiry(const std::string& key, std::optional<Expiry> expiry) {
-  if (watched.contains(key)) watched[key].is_touched = true;
+  if (watched.contains(key)) {
+    watched[key].is_touched = true;
+    watched[key].is_written |= keys.at(key).expiry != expiry;
+  }
   keys.at(key).expiry = expiry;
 }
 
@@ -554,6 +559,7 @@ bool is_command_error(const Value& reply) {
                             kNoString,
                             kHalfway,
                             "ERR index out of range",
+                            "ERR idle time not tracked",
                             "ERR the value of this key is not a valid",
                             "ERR invalid cursor",
                             "ERR Protocol error: expected",

@@ -34,8 +34,8 @@ struct Entry {
 
 struct Watched {
   std::optional<Entry> before;
-  bool is_written = false;  // its value, if only with the same one
-  bool is_touched = false;  // its value or its expiry
+  bool is_written = false;  // its value, if only with the same one; or a new expiry
+  bool is_touched = false;  // also by a write that has changed nothing
   auto operator<=>(const Watched&) const = default;
 };
 
