@@ -362,6 +362,9 @@ class Server {
     options.on_slow_disk = [this](std::string_view text) {
       log_.warn("disk-slow", {{"text", std::string(text)}});
     };
+    options.on_ephemeral_loss = [this](std::string_view text) {
+      log_.warn("ephemeral-loss", {{"text", std::string(text)}});
+    };
     if (options_.slow_request > Duration())
       options.on_slow_request = [this](const node::Meter::Slow& slow) {
         const node::SlowRequest& request = slow.request;

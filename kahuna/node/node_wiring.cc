@@ -69,6 +69,9 @@ void NodeImpl::subscribe() {
     placing_->on_slow_disk();
     if (options_.on_slow_disk) options_.on_slow_disk(event.text);
   });
+  events_.subscribe<EphemeralLoss>([this](const auto& event) {
+    if (options_.on_ephemeral_loss) options_.on_ephemeral_loss(event.text);
+  });
 }
 
 void NodeImpl::on_map() {

@@ -36,6 +36,8 @@ struct Options : ReplicaOptions, PeerOptions, ServingOptions, BalancerOptions, O
   std::function<void(std::string_view text)> on_damage;
   // Another node is asked to lead a partition, because this one's disk is slow.
   std::function<void(std::string_view text)> on_slow_disk;
+  // Ephemeral keys or locks of a partition are lost.
+  std::function<void(std::string_view text)> on_ephemeral_loss;
   // Opens the engine in that directory inside the node's: kEngineDir, or one beside it.
   OpenEngine open_engine;
   size_t salvage_batch_bytes = size_t{1} << 20;  // batch size for the copy of a damaged engine

@@ -444,6 +444,7 @@ node::Options Cluster::node_options(size_t node) {
       std::max(options_.scrub_bytes_per_second, options_.segment_bytes * options_.loops / 32);
   o.on_difference = [this](std::string_view text) { run.report("replicas", std::string(text)); };
   o.on_damage = [this, node](std::string_view text) { disks.on_damage_report(node, text); };
+  o.on_ephemeral_loss = o.on_damage;
   o.take_backup = [this, node](Suspend s, Host& host, node::FrontendApi&,
                                const node::BackupSchedule& schedule) -> Result<node::TakenBackup> {
     ScheduledBackups& backups = workload_.scheduled_backups;

@@ -76,7 +76,7 @@ class Stage final : private ClusterListener {
   std::vector<size_t> others(size_t node) const;
   // Hits of a SOMETIMES probe in this run so far.
   uint64_t probe(std::string_view name) const;
-  // The node has told people of damage, in these words.
+  // The node has logged damage, or a loss of ephemeral keys, in these words.
   bool said(size_t node, std::string_view words) const;
   // Operations that clients asked for and that succeeded so far.
   uint64_t writes_done() const { return workload_.history.counts().writes_done; }
@@ -364,6 +364,7 @@ const Scenario* find_scenario(std::string_view name);
 // Where they are told: sim/scenarios/*.cc.
 std::span<const Scenario> access_scenarios();
 std::span<const Scenario> election_scenarios();
+std::span<const Scenario> ephemeral_scenarios();
 std::span<const Scenario> log_scenarios();
 std::span<const Scenario> read_scenarios();
 std::span<const Scenario> round_trip_scenarios();

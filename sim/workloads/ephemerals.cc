@@ -8,6 +8,7 @@
 #include <map>
 #include <vector>
 
+#include "kahuna/client/locks.h"
 #include "sim/workloads/anomaly.h"
 #include "sim/workloads/native_families.h"
 #include "sim/workloads/workload.h"
@@ -26,6 +27,10 @@ class EphemeralsGenerator final : public Generator {
     RandomStream& draws = issuer_.draws();
     const std::string key = fmt::format("fleeting{}", draws.below(kEphemeralKeys));
     const uint64_t dice = draws.below(10);
+    // A hand-over that ends early passes on the locks alone, and must count the loss of the keys.
+    if (dice == 0)
+      client::acquire_lock(issuer_.ephemeral_client(), key,
+                           {.owner = "fleeting", .ttl = Duration::seconds(2)}, [](const auto&) {});
     if (dice < 5) return begin_read(key, arrival, {});
     Operation op = operation(key, arrival, dice < 9 ? Function::kWrite : Function::kDelete);
     op.value = op.function == Function::kWrite ? issuer_.fresh_value(arrival) : kBlank;

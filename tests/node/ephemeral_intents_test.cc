@@ -5,6 +5,7 @@
 
 #include "schemas/scripts_generated.h"
 #include "schemas/tables.h"
+#include "tests/node/ephemeral_parts.h"
 #include "tests/node/txn_node.h"
 
 namespace kahuna::node_test {
@@ -18,11 +19,12 @@ class EphemeralIntent : public testing::Test {
   void open(const partition::Descriptor& range, const std::vector<std::string>& parts = {}) {
     store_.reset();
     store_ = std::make_unique<node::Ephemeral>(
-        host_.host(), memory_, range, kCurrentSemanticLevel, /*losses=*/0, parts,
+        host_.host(), memory_, range, kCurrentSemanticLevel, /*losses=*/0, reader_of(parts),
         [this] { return LogTime(static_cast<uint64_t>(host_.now().nanos() / 1'000'000) + 1); },
         [](const std::string&) {});
+    while (!store_->load()) continue;
   }
-  void hand_over(const partition::Descriptor& range) { open(range, store_->hand_over(1000)); }
+  void hand_over(const partition::Descriptor& range) { open(range, parts_of(*store_)); }
   partition::Outcome apply(partition::Command command) {
     const auto answer = store_->serve({.ephemeral = true, .command = std::move(command)});
     CHECK(answer.has_value());
@@ -80,7 +82,7 @@ TEST_F(EphemeralIntent, FollowsItsKeyThroughASplitAndDoesNotReturnWithAMerge) {
   left.end = right.start = partition::boundary_before("k");
   open(partition::whole_space());
   prepare("new");
-  const std::vector<std::string> parts = store_->hand_over(1000);
+  const std::vector<std::string> parts = parts_of(*store_);
   open(left, parts);
   hand_over(partition::whole_space());
   EXPECT_EQ(get(), "(none)");

@@ -240,11 +240,11 @@ class TxnNode final : private node::Partitions {
   Result<> transfer(PartitionId, NodeId, Moved) override { return {}; }
   node::Ephemeral& half(PartitionId id) {
     std::unique_ptr<node::Ephemeral>& its = halves_[id];
-    if (!its)
-      its = std::make_unique<node::Ephemeral>(
-          host_.host(), memory_, partition::whole_spaces(*map_.find(id)), kCurrentSemanticLevel,
-          /*losses=*/0, std::vector<std::string>(), [this] { return log_time(); },
-          [](const std::string&) {});
+    if (its) return *its;
+    its = std::make_unique<node::Ephemeral>(
+        host_.host(), memory_, partition::whole_spaces(*map_.find(id)), kCurrentSemanticLevel,
+        /*losses=*/0, std::nullopt, [this] { return log_time(); }, [](const std::string&) {});
+    CHECK(its->load());
     return *its;
   }
 

@@ -97,7 +97,7 @@ struct DiskStalled {
   DiskStall::Level before = DiskStall::Level::kNone;
   DiskStall stall;
 };
-// These three carry a sentence for the node's log.
+// These four carry a sentence for the node's log.
 struct DiskFull {
   std::string why;  // empty: the disk has room again
 };
@@ -107,13 +107,16 @@ struct DamageNotice {
 struct SlowDiskNotice {
   std::string text;
 };
+struct EphemeralLoss {
+  std::string text;
+};
 
 using ReplicaEvent =
     std::variant<LeaderChanged, MetaServing, MetaApplied, MapRecordWritten, LeaseExpired,
                  LockExpired, AbandonedTransaction, CollectionWritten, RangeChanged, SplitSaved,
                  PartitionFrozen, PartitionAbsorbed, ShapeChanged, StorageFailed, DiskFull,
                  DiskStalled, DamageNotice, SlowDiskNotice, WritesSlowed, MemoryShort,
-                 ReplicaHashed>;
+                 ReplicaHashed, EphemeralLoss>;
 
 class ReplicaEvents {
  public:

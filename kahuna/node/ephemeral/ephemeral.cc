@@ -1,12 +1,12 @@
 #include "kahuna/node/ephemeral/ephemeral.h"
 
 #include <algorithm>
-#include <map>
 #include <set>
 #include <utility>
 
 #include "kahuna/node/api/ephemeral_intents.h"
 #include "kahuna/node/scripting/turn/script_turn.h"
+#include "kahuna/partition/format/lock.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/format/restored.h"
 #include "kahuna/partition/format/rows.h"
@@ -14,18 +14,15 @@
 #include "kahuna/partition/state/kinds.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
+#include "runtime/reason.h"
 
 namespace kahuna::node {
 namespace {
 
-constexpr size_t kBytesEach = 250;  // of an entry, beside its key and value
-constexpr size_t kDroppedAtOnce = 64;
+constexpr size_t kUnsavedEntriesMax = 2'000;
 constexpr size_t kExpiredAtOnce = 32;
 constexpr Duration kExpiryPause = Duration::micros(100);  // the loop serves requests in between
 constexpr uint64_t kForgetAfterMs = 60'000;
-// One of the rows that the next leader takes over; no engine::RowKind is this byte. It waits for
-// its level, because an older program would pass the row on without adding names to it.
-constexpr std::string_view kForgottenRow = "\xf0";
 
 // Null: the request may see several keys.
 const std::string* only_key_of(const ReadRequest& request) {
@@ -39,10 +36,9 @@ const std::string* only_key_of(const ReadRequest& request) {
 partition::Limits limits_of(uint64_t losses) {
   partition::Limits limits;
   limits.operation_records_max = 16'384;
-  // A hand-over writes all replies to the log.
   limits.recent_records_max = size_t{512} << 10;
   limits.long_reply_bytes_max = size_t{8} << 20;
-  limits.revisions = Ephemeral::kRevisions;
+  limits.revisions = KeyUses::kRevisions;
   limits.forget_after_ms = kForgetAfterMs;
   limits.first_revision = partition::first_ephemeral_revision(losses);
   limits.revisions_never_go_back = true;
@@ -61,123 +57,128 @@ partition::StateMachine open(engine::Engine& engine, const partition::Descriptor
   return std::move(*state);
 }
 
-// The positions among `uses` that hold the tombstone of a key.
-std::vector<std::string> deleted_keys(partition::StateMachine& state, const auto& uses) {
+// The positions that hold the tombstone of a key.
+std::vector<std::string> deleted_keys(const KeyUses& uses) {
   std::vector<std::string> positions;
-  for (const auto& [position, use] : uses)
-    if (const auto record = state.record_at(use->position);
-        record && !*record && !partition::key_of(position).starts_with(partition::kReservedPrefix))
-      positions.emplace_back(position);
-  std::ranges::sort(positions);
+  for (const KeyUses::Use& use : uses.keys())
+    if (!use.is_alive && !partition::key_of(use.position).starts_with(partition::kReservedPrefix))
+      positions.push_back(use.position);
   return positions;
+}
+
+// After a split the parts hold the keys of both sides. The derived rows are made again.
+bool is_taken_over(std::string_view row, const partition::Descriptor& range) {
+  switch (engine::RowKind(row.front())) {
+    case engine::RowKind::kRecord: return range.contains(partition::position_in_record_row(row));
+    case engine::RowKind::kIntent: return range.contains(row.substr(1));
+    case engine::RowKind::kReply: return range.contains(partition::position_in_reply_row(row));
+    case engine::RowKind::kTransaction:
+    case engine::RowKind::kOperations:
+    case engine::RowKind::kState: return true;
+    default: return false;
+  }
 }
 
 }  // namespace
 
-// --- memory ---
-
-EphemeralMemory::Uses::iterator EphemeralMemory::add(Ephemeral& owner, std::string_view position,
-                                                     size_t bytes) {
-  uses_.push_front({&owner, std::string(position), bytes});
-  bytes_ += bytes;
-  owner.key_bytes_ += bytes;
-  only_locks_ = false;
-  return uses_.begin();
-}
-void EphemeralMemory::resize(Uses::iterator it, size_t bytes) {
-  if (bytes < it->bytes) only_locks_ = false;
-  it->owner->key_bytes_ += bytes - it->bytes;
-  bytes_ += bytes - std::exchange(it->bytes, bytes);
-}
-void EphemeralMemory::remove(Uses::iterator it) {
-  bytes_ -= it->bytes;
-  it->owner->key_bytes_ -= it->bytes;
-  only_locks_ = false;
-  uses_.erase(it);
-}
-
-void EphemeralMemory::account(partition::ForgottenNames& names) {
-  auto table = std::ranges::find(tables_, &names, &Table::names);
-  if (table == tables_.end()) table = tables_.insert(table, {&names, 0});
-  bytes_ += names.bytes() - std::exchange(table->bytes, names.bytes());
-  if (table->bytes == 0) tables_.erase(table);
-}
-
-void EphemeralMemory::account_intents(size_t before, size_t now) {
-  bytes_ += now - before;
-  if (now < before) only_locks_ = false;
-}
-
-// The largest first, so that few partitions lose theirs.
-void EphemeralMemory::discard_tables() {
-  while (is_full() && !tables_.empty()) {
-    SOMETIMES(ephemeral_names_discarded);
-    partition::ForgottenNames& largest = *std::ranges::max(tables_, {}, &Table::bytes).names;
-    largest.discard();
-    account(largest);
-  }
-}
-
-bool EphemeralMemory::make_room() {
-  discard_tables();
-  // Held locks move to the front. Once all entries were visited, only locks are left.
-  for (size_t met = 0; is_full() && !only_locks_;) {
-    std::map<Ephemeral*, std::vector<std::string>> next;
-    const size_t count = std::min(kDroppedAtOnce, uses_.size());
-    auto it = uses_.end();
-    for (size_t i = 0; i < count; ++i) {
-      --it;
-      next[it->owner].push_back(it->position);
-    }
-    size_t dropped = 0;
-    for (auto& [owner, positions] : next) dropped += owner->drop(positions);
-    dropped_ += dropped;
-    if (dropped > 0) SOMETIMES(ephemeral_key_dropped);
-    for (size_t stays = count - std::min(dropped, count); stays > 0; --stays, ++met)
-      use(std::prev(uses_.end()));
-    only_locks_ = met >= uses_.size();
-    discard_tables();
-  }
-  return !is_full();
-}
-
-// --- a store ---
+// --- beginning and end ---
 
 Ephemeral::Ephemeral(Host& host, EphemeralMemory& memory, const partition::Descriptor& descriptor,
-                     SemanticLevel level, uint64_t losses, const std::vector<std::string>& parts,
+                     SemanticLevel level, uint64_t losses, std::optional<PartsReader> parts,
                      std::function<LogTime()> log_time, std::function<void(std::string)> ended)
     : host_(host),
       memory_(memory),
       descriptor_(descriptor),
       level_(level),
+      losses_(losses),
+      parts_(std::move(parts)),
       engine_(engine::make_volatile_engine(*host.scheduler)),
       forgotten_(host.random("ephemeral names").next()),
       state_(
           open(*engine_, descriptor, losses, forgotten_, memory, host.random("ephemeral").next())),
       log_time_(std::move(log_time)),
-      ended_(std::move(ended)) {
-  engine_->keep({.horizon = kLatest, .revisions = kRevisions});
-  if (!parts.empty()) take_over(parts, losses);
-  last_ = state_.applied().index;
-  expiry_.begin();
-  // An empty command makes the state machine start listing its changes.
-  (void)apply({.kind = partition::kExpire, .body = partition::expiry_of({})});
+      ended_(std::move(ended)),
+      uses_(memory, std::bind_front(&Ephemeral::evict, this)) {
+  engine_->keep({.horizon = kLatest, .revisions = KeyUses::kRevisions});
 }
 
-Ephemeral::~Ephemeral() {
-  for (auto& [position, use] : uses_) memory_.remove(use);
+bool Ephemeral::load() {
+  if (parts_) {
+    load_rows();
+    return false;
+  }
+  if (!state_.is_derived()) {
+    CHECK(state_.derive(partition::kWalkRecords).has_value());
+    save();
+    return false;
+  }
+  uses_.attach();
+  last_ = state_.applied().index;
+  expiry_.begin();
+  observe({});  // counts the intents and the names, and writes the first state row
+  arm();
+  return true;
+}
+
+void Ephemeral::load_rows() {
+  engine::WriteBatch batch;
+  const bool has_ended = parts_->read([&](std::string_view row, std::string_view value) {
+    if (row == kForgottenNamesRow) {
+      has_names_ = true;
+      return forgotten_.decode(value);
+    }
+    if (!is_taken_over(row, descriptor_)) return;
+    batch.put(row, value);
+    const auto kind = engine::RowKind(row.front());
+    if (kind == engine::RowKind::kState) descriptor_.id = partition::partition_in_row(row);
+    if (kind == engine::RowKind::kRecord)
+      uses_.on_loaded(partition::position_in_record_row(row),
+                      *partition::read_record_row(row, value));
+  });
+  if (has_ended) batch.set_applied({descriptor_.id, {parts_->last_index(), Term(1)}});
+  CHECK(engine_->write(batch).has_value());
+  if (!has_ended) return;
+  SOMETIMES(ephemeral_store_taken_over);
+  parts_.reset();
+  state_ =
+      open(*engine_, descriptor_, losses_, forgotten_, memory_, host_.random("ephemeral").next());
+  if (!has_names_ && state_.purged()) forgotten_.discard();
+}
+
+PartsWriter Ephemeral::hand_over(PartsLimits limits) {
+  timer_.cancel();
+  return {{*engine_, state_, uses_, forgotten_, [this] { save(); }}, limits};
+}
+
+void Ephemeral::close() {
+  timer_.cancel();
+  uses_.detach();
   forgotten_.discard();
   memory_.account(forgotten_);
-  memory_.account_intents(intent_bytes_, 0);
+  memory_.account_intents(std::exchange(intent_bytes_, 0), 0);
 }
+
+bool Ephemeral::free_some() {
+  constexpr size_t kFreedAtOnce = 2048;
+  close();
+  engine::WriteBatch batch;
+  size_t rows = 0;
+  CHECK(engine_->scan({}, "\xff", [&](std::string_view row, std::string_view) {
+    if (++rows == kFreedAtOnce) batch.remove_range({}, row);
+    return rows < kFreedAtOnce;
+  }));
+  CHECK(engine_->write(batch).has_value());
+  return uses_.free_some(kFreedAtOnce) && rows < kFreedAtOnce;
+}
+
+// --- requests ---
 
 Result<ReadAnswer> Ephemeral::serve(const ReadRequest& request) {
   expire_for(request);
-  if (FAULT_POINT(ephemeral_keys_are_forgotten_early)) drop(deleted_keys(state_, uses_));
+  if (FAULT_POINT(ephemeral_keys_are_forgotten_early)) evict(deleted_keys(uses_));
   if (request.script) return run(*request.script);
   if (request.command) return write(*request.command);
-  if (const auto used = uses_.find(partition::position_of(request.query.key)); used != uses_.end())
-    memory_.use(used->second);
+  uses_.touch(partition::position_of(request.query.key));
   partition::Query query = request.query;
   query.now = log_time_();
   Result<ReadAnswer> answer = partition::read(state_, query);
@@ -189,7 +190,7 @@ Result<ReadAnswer> Ephemeral::serve(const ReadRequest& request) {
 }
 
 Result<ReadAnswer> Ephemeral::write(const partition::Command& command) {
-  if (partition::properties_of(command.kind).takes_memory) RETURN_IF_ERROR(make_room());
+  if (partition::properties_of(command.kind).takes_memory) RETURN_IF_ERROR(make_room(&command));
   ASSIGN_OR_RETURN(partition::Reply reply, apply(command));
   arm();
   if (reply.outcome == partition::Outcome::kBlocked && !reply.body.empty())
@@ -214,15 +215,33 @@ void Ephemeral::observe(Timestamp version) {
   (void)apply({.kind = partition::kExpire, .heard = version, .body = partition::expiry_of({})});
 }
 
-Result<> Ephemeral::make_room() {
-  if (!memory_.is_full() || memory_.make_room()) return {};
+// An operation has a record in a table, and one in a row of the engine.
+size_t Ephemeral::reply_bytes() const {
+  constexpr size_t kRowBytesEach = 50;
+  return state_.reply_bytes() + (state_.operation_records() * kRowBytesEach);
+}
+
+// Null stands for a script.
+Result<> Ephemeral::make_room(const partition::Command* command) {
+  if (!memory_.is_full()) return {};
+  const KeyUses::Use* use = command ? uses_.touch(partition::position_of(command->key)) : nullptr;
+  // A lock that is held gets no further exclusive holder.
+  const bool is_held = use && use->is_held && command->kind == partition::kLock;
+  const bool adds_nothing = (is_held && !partition::is_shared(command->body)) ||
+                            (command && state_.executed(command->operation));
+  if (adds_nothing || memory_.make_room()) return {};
   SOMETIMES(ephemeral_memory_full_of_locks);
-  return fail(ErrorCode::kOverloaded,
-              "the memory for ephemeral data is full of locks that are held");
+  // Commits end within moments, so their clients try again.
+  if (!memory_.is_full_of_locks())
+    return fail(ErrorCode::kOverloaded,
+                "the memory for ephemeral data is full of commits that are under way");
+  return fail(ErrorCode::kTooLarge, Reason::kQuota,
+              "the memory for ephemeral data is full of locks that are held; release some, or "
+              "raise --memory-mib");
 }
 
 Result<ReadAnswer> Ephemeral::run(const ScriptTurn& script) {
-  if (script.program->may_write_ephemeral) RETURN_IF_ERROR(make_room());
+  if (script.program->may_write_ephemeral) RETURN_IF_ERROR(make_room(nullptr));
   ReadAnswer answer;
   ASSIGN_OR_RETURN(answer.reply, run_in_turn(script, state_, log_time_(),
                                              [this](const auto& commit) { return apply(commit); }));
@@ -239,32 +258,16 @@ Result<partition::Reply> Ephemeral::apply(const partition::Command& command) {
                           .payload = partition::encode(command, log_time_())};
   auto reply = state_.apply(entry);
   if (reply) note_changes();
-  if (state_.unsaved_entries() >= kUnsavedMax) save();
+  if (state_.unsaved_entries() >= kUnsavedEntriesMax ||
+      state_.unsaved_bytes() + uses_.released_bytes() >= memory_.unsaved_bytes_max())
+    save();
   return reply;
 }
 
 void Ephemeral::note_changes() {
   for (const auto& change : state_.changed()) {
     expiry_.changed(last_, change);
-    const auto known = uses_.find(change.position);
-    if (change.bytes == 0) {  // forgotten
-      if (known == uses_.end()) continue;
-      const auto use = known->second;
-      uses_.erase(known);
-      memory_.remove(use);
-      continue;
-    }
-    const size_t bytes = kBytesEach + 2 * change.position.size() + change.bytes;
-    if (known != uses_.end()) {
-      // Earlier revisions stay for a while.
-      memory_.resize(
-          known->second,
-          change.alive ? std::min(known->second->bytes + change.bytes, kRevisions * bytes) : bytes);
-      memory_.use(known->second);
-    } else {
-      const auto use = memory_.add(*this, change.position, bytes);
-      uses_.emplace(use->position, use);
-    }
+    uses_.on_change(change);
   }
   if (std::exchange(forgotten_bytes_, forgotten_.bytes()) != forgotten_.bytes())
     memory_.account(forgotten_);
@@ -278,89 +281,7 @@ void Ephemeral::save() {
   state_.collect(batch);
   CHECK(engine_->write(batch).has_value());
   state_.saved();
-}
-
-std::vector<std::string> Ephemeral::hand_over(size_t part_bytes, SemanticLevel level) {
-  size_t bytes = 0;
-  std::vector<std::string> too_many;
-  for (const EphemeralMemory::Use& use : memory_.uses()) {
-    if (use.owner != this) continue;
-    bytes += use.bytes;
-    if (bytes > kHandOverBytesMax) too_many.push_back(use.position);
-  }
-  for (size_t from = 0; from < too_many.size(); from += kDroppedAtOnce)
-    drop({too_many.begin() + static_cast<ptrdiff_t>(from),
-          too_many.begin() +
-              static_cast<ptrdiff_t>(std::min(from + kDroppedAtOnce, too_many.size()))});
-  if (state_.unsaved_entries() > 0) save();
-  engine::WriteBatch batch;
-  // The next leader derives its own names. An older program needs those of the spaces.
-  std::set<std::string, std::less<>> spaces;
-  CHECK(engine_->scan({}, "\xff", [&](std::string_view row, std::string_view value) {
-    const auto kind = engine::RowKind(row.front());
-    if (kind < engine::RowKind::kLiveNames || kind > engine::RowKind::kIndexes)
-      batch.put(row, value);
-    if (kind == engine::RowKind::kRecord)
-      spaces.emplace(
-          partition::space_of(partition::key_of(partition::position_in_record_row(row))));
-    return true;
-  }));
-  for (const std::string& space : spaces)
-    batch.put(partition::make_space_row(descriptor_.id, space), {});
-  batch.put(partition::make_derived_row(descriptor_.id), {});
-  if (forgotten_.is_complete() && level >= kForgottenRowLevel)
-    batch.put(kForgottenRow, forgotten_.encode());
-  const uint64_t last = last_.value();
-  std::string all(reinterpret_cast<const char*>(&last), sizeof last);
-  all += batch.bytes();
-  std::vector<std::string> parts;
-  for (size_t from = 0; from < all.size(); from += part_bytes)
-    parts.push_back(all.substr(from, part_bytes));
-  return parts;
-}
-
-void Ephemeral::take_over(const std::vector<std::string>& parts, uint64_t losses) {
-  SOMETIMES(ephemeral_store_taken_over);
-  std::string all;
-  for (const std::string& part : parts) all += part;
-  uint64_t last = 0;
-  CHECK_GE(all.size(), sizeof last);
-  all.copy(reinterpret_cast<char*>(&last), sizeof last);
-  engine::WriteBatch batch;
-  bool has_names = false;
-  // After a split the parts hold the keys of both sides, under the parent's id.
-  const auto take = [&](const engine::WriteBatch::Operation& each) {
-    if (each.row == kForgottenRow) {
-      has_names = true;
-      return forgotten_.decode(each.value);
-    }
-    const auto kind = engine::RowKind(each.row.front());
-    if (kind == engine::RowKind::kState) descriptor_.id = partition::partition_in_row(each.row);
-    const std::string_view position =
-        kind == engine::RowKind::kRecord   ? partition::position_in_record_row(each.row)
-        : kind == engine::RowKind::kMortal ? partition::read_mortal_row(each.row).second
-        : kind == engine::RowKind::kIntent ? each.row.substr(1)
-        : kind == engine::RowKind::kReply  ? partition::position_in_reply_row(each.row)
-                                           : std::string_view();
-    if (position.empty() || descriptor_.contains(position)) batch.put(each.row, each.value);
-  };
-  engine::WriteBatch::for_each_in(std::string_view(all).substr(sizeof last), take);
-  batch.set_applied({descriptor_.id, {Index(last), Term(1)}});
-  CHECK(engine_->write(batch).has_value());
-  state_ =
-      open(*engine_, descriptor_, losses, forgotten_, memory_, host_.random("ephemeral").next());
-  while (!state_.is_derived()) {
-    CHECK(state_.derive(SIZE_MAX).has_value());
-    save();
-  }
-  if (!has_names && state_.purged()) forgotten_.discard();
-  CHECK(state_.visit({descriptor_.start, descriptor_.end},
-                     [&](std::string_view position, const partition::Record& record) {
-                       const auto use = memory_.add(
-                           *this, position, kBytesEach + 2 * position.size() + record.value.size());
-                       uses_.emplace(use->position, use);
-                       return true;
-                     }));
+  uses_.on_saved();
 }
 
 bool Ephemeral::has_due_keys() {
@@ -406,10 +327,8 @@ void Ephemeral::arm() {
   });
 }
 
-size_t Ephemeral::drop(const std::vector<std::string>& positions) {
-  const size_t before = uses_.size();
+void Ephemeral::evict(const std::vector<std::string>& positions) {
   (void)apply({.kind = partition::kExpire, .body = partition::dropping(positions)});
-  return before - uses_.size();
 }
 
 }  // namespace kahuna::node

@@ -128,7 +128,7 @@ void Shard::on_read(Token token, Result<> granted) {
     granted = groups_->splits().flush_before_merge(request.partition);
   if (!granted) return finish_read(token, fail(std::move(granted.error())));
   if (request.ephemeral)
-    return groups_->ephemeral().serve(std::move(request), [this, token](Result<ReadAnswer> answer) {
+    return groups_->serve_ephemeral(std::move(request), [this, token](Result<ReadAnswer> answer) {
       finish_read(token, std::move(answer));
     });
   request.query.now = groups_->proposer().now(request.partition);

@@ -13,12 +13,12 @@ namespace {
 
 using partition::EphemeralBegin;
 
-constexpr size_t kPartBytes = size_t{128} << 10;
 constexpr size_t kWaitingMax = 10'000;
 constexpr Duration kLimitInterval = Duration::millis(100),
                    kIdleLimitInterval = Duration::seconds(2);
 constexpr Duration kIntentsInterval = Duration::seconds(1), kOldIntent = Duration::seconds(5);
 constexpr size_t kOldIntentsMax = 64;
+constexpr Duration kStepPause = Duration::micros(100);  // the loop serves requests in between
 
 }  // namespace
 
@@ -38,8 +38,11 @@ void EphemeralStores::serve(ReadRequest request, Callback<void(Result<ReadAnswer
   const bool is_open = own(*group).store && !pauses && !begins;
   if (is_open)
     if (auto answer = execute(*group, request)) return done(*std::move(answer));
-  // A store that began now would be lost with the leadership.
-  if (!own(*group).store && group->replica.transferring())
+  // A store that began now would be lost with the leadership, and a logged one stays logged (EST3).
+  const bool is_logged = own(*group).transfer && own(*group).transfer->outcome;
+  if ((!own(*group).store && group->replica.transferring()) ||
+      (groups_.is_retired() && !group->replica.transferring() &&
+       (is_logged || (!own(*group).store && !own(*group).is_opening()))))
     return done(fail(ErrorCode::kUnavailable, "leadership of this partition is being handed over"));
   // A transaction's read is not confirmed, so it can arrive before the logged store is applied.
   if (!own(*group).store && group->state.applied().term != group->replica.term())
@@ -47,10 +50,9 @@ void EphemeralStores::serve(ReadRequest request, Callback<void(Result<ReadAnswer
   if (own(*group).requests.size() >= kWaitingMax)
     return done(fail(ErrorCode::kOverloaded, "too many requests wait for the partition's leader"));
   own(*group).requests.push_back({std::move(request), std::move(done)});
-  if (is_open) return;
+  if (is_open || pauses || (own(*group).arrival && !begins)) return;
   // A command that waited for a timestamp may have been refused afterwards.
-  const Time now = host_.clock->now();
-  if (pauses || (begins && now - *own(*group).begins < options_.raft.election_timeout_max)) return;
+  if (begins && now() - *own(*group).begins < options_.raft.election_timeout_max) return;
   if (own(*group).store) return begin(*group, EphemeralBegin::kGoesOn);
   begin(*group, group->state.has_whole_ephemeral() ? EphemeralBegin::kTakesOver
                                                    : EphemeralBegin::kStartsEmpty);
@@ -142,7 +144,7 @@ void EphemeralStores::report_old_intents() {
 
 // The first entry of a term records whether the previous leader's store is lost.
 void EphemeralStores::begin(Group& group, EphemeralBegin how) {
-  own(group).begins = host_.clock->now();
+  own(group).begins = now();
   partition::Command begin{.kind = partition::kEphemeralBegin,
                            .body = partition::ephemeral_begin(how)};
   if (auto proposed = proposer_.propose(group, std::move(begin), groups_.next_own_token());
@@ -151,24 +153,70 @@ void EphemeralStores::begin(Group& group, EphemeralBegin how) {
 }
 
 void EphemeralStores::on_applied(Group& group, Index applied) {
-  if (own(group).transfer) return write_next_part(group);
+  if (own(group).transfer && own(group).store) return note_applied_parts(group, applied);
   if (group.state.ephemeral_begin() != raft::LogPosition{applied, group.replica.term()}) return;
   if (applied <= own(group).begins_outdated) return;
   own(group).begins.reset();
-  const std::vector<std::string> parts = group.state.take_ephemeral();
-  if (!own(group).store) {
-    SOMETIMES(ephemeral_store_begins);
-    own(group).store = std::make_unique<Ephemeral>(
-        host_, memory_, partition::whole_spaces(group.state.descriptor()), groups_.level_of(group),
-        group.state.ephemeral_losses(), parts, [this, &group] { return groups_.log_time(group); },
-        [this](const std::string& lock) {
-          groups_.publish(LockExpired{lock, /*ephemeral=*/true});
-        });
-    own(group).store->observe(proposer_.observed());  // SHV4
-    if (own(group).store->has_intents()) intents_alarm_.within(kIntentsInterval);
+  std::vector<std::string> parts = group.state.take_ephemeral();
+  if (own(group).store) return execute_waiting(group);
+  if (!own(group).arrival && !parts.empty())
+    own(group).arrival.emplace(EphemeralState::Arrival{.parts = PartsReader(std::move(parts)),
+                                                       .losses = group.state.ephemeral_losses()});
+  if (own(group).arrival) return step_soon(group);
+  if (group.state.ephemeral_losses() > 0)
+    report_loss(group, "no earlier leader has passed on its ephemeral keys and locks");
+  std::unique_ptr<Ephemeral> store = make_store(group, std::nullopt);
+  while (!store->load()) continue;
+  open(group, std::move(store));
+}
+
+std::unique_ptr<Ephemeral> EphemeralStores::make_store(Group& group,
+                                                       std::optional<PartsReader> parts) {
+  return std::make_unique<Ephemeral>(
+      host_, memory_, partition::whole_spaces(group.state.descriptor()), groups_.level_of(group),
+      group.state.ephemeral_losses(), std::move(parts),
+      [this, &group] { return groups_.log_time(group); },
+      [this](const std::string& lock) { groups_.publish(LockExpired{lock, /*ephemeral=*/true}); });
+}
+
+bool EphemeralStores::load_step(Group& group) {
+  EphemeralState::Arrival& arrival = *own(group).arrival;
+  if (own(group).transfer) note_progress(group);
+  if (!arrival.store) {
+    if (!arrival.parts->join()) return true;
+    const bool is_whole = arrival.parts->is_whole();
+    // The keys are lost, so a second entry counts a loss (EPH2).
+    if (!is_whole && group.state.ephemeral_losses() == arrival.losses) {
+      if (!own(group).begins) begin(group, EphemeralBegin::kStartsEmpty);
+      return transfer_step(group);
+    }
+    if (!is_whole) SOMETIMES(ephemeral_locks_arrive_alone);
+    if (!is_whole)
+      report_loss(group, "the former leader has passed on its ephemeral locks, but not its keys");
+    arrival.store = make_store(group, std::exchange(arrival.parts, {}));
   }
-  auto requests = std::exchange(own(group).requests, {});
-  for (auto& [request, done] : requests) {
+  if (!arrival.store->load()) return true;
+  std::unique_ptr<Ephemeral> store = std::move(arrival.store);
+  own(group).arrival.reset();
+  if (options_.ephemeral_shares) update_limit();
+  if (memory_.is_full())
+    report_loss(group, "its ephemeral keys exceed this node's memory for them; some are evicted");
+  open(group, std::move(store));
+  return false;
+}
+
+void EphemeralStores::open(Group& group, std::unique_ptr<Ephemeral> store) {
+  SOMETIMES(ephemeral_store_begins);
+  own(group).store = std::move(store);
+  own(group).store->observe(proposer_.observed());  // SHV4
+  if (own(group).store->has_intents()) intents_alarm_.within(kIntentsInterval);
+  groups_.touch(group);
+  if (own(group).transfer) return step_soon(group);
+  if (!own(group).begins) execute_waiting(group);
+}
+
+void EphemeralStores::execute_waiting(Group& group) {
+  for (auto& [request, done] : std::exchange(own(group).requests, {})) {
     if (auto answer = execute(group, request))
       done(*std::move(answer));
     else
@@ -176,97 +224,86 @@ void EphemeralStores::on_applied(Group& group, Index applied) {
   }
 }
 
+void EphemeralStores::fail_waiting(Group& group, const Error& error) {
+  for (auto& [request, done] : std::exchange(own(group).requests, {})) done(fail(error));
+}
+
+void EphemeralStores::step_soon(Group& group) {
+  if (!std::exchange(own(group).awaits_step, true)) steps_.push_back(&group);
+  step_alarm_.within({});
+}
+
+// EST2.
+void EphemeralStores::take_steps() {
+  constexpr size_t kStepsAtOnce = 4;
+  constexpr Duration kLatePause = Duration::millis(40);
+  if (!discarded_.empty() && discarded_.front()->free_some()) discarded_.pop_front();
+  const bool is_late = !steps_.empty() && FAULT_POINT(ephemeral_steps_are_late);
+  for (size_t left = is_late ? 1 : kStepsAtOnce; left > 0 && !steps_.empty(); --left) {
+    Group& group = *steps_.front();
+    steps_.pop_front();
+    if (groups_.stopped() || !group.leadership) continue;
+    if (!std::exchange(own(group).awaits_step, false) || !group.leads()) continue;
+    if (!(own(group).arrival ? load_step(group) : transfer_step(group))) continue;
+    if (!std::exchange(own(group).awaits_step, true)) steps_.push_back(&group);
+  }
+  if (!steps_.empty() || !discarded_.empty()) step_alarm_.within(is_late ? kLatePause : kStepPause);
+}
+
+void EphemeralStores::discard_store(Group& group) {
+  const auto discard = [this](std::unique_ptr<Ephemeral> store) {
+    if (!store || store->free_some()) return;
+    discarded_.push_back(std::move(store));
+    step_alarm_.within(kStepPause);
+  };
+  discard(std::move(own(group).store));
+  if (auto arrival = std::exchange(own(group).arrival, {})) discard(std::move(arrival->store));
+}
+
+void EphemeralStores::report_loss(const Group& group, const std::string& text) {
+  groups_.publish(EphemeralLoss{"partition " + std::to_string(group.id.value()) + ": " + text});
+}
+
+void EphemeralStores::report_if_unlogged(Group& group, std::string_view cause) {
+  const EphemeralState& its = own(group);
+  if (!its.arrival && (!its.store || its.store->empty())) return;
+  if (its.transfer && its.transfer->outcome && its.transfer->outcome->has_value()) return;
+  const bool has_locks = its.store && its.transfer && group.state.has_whole_ephemeral();
+  report_loss(group, std::string(has_locks ? "ephemeral keys" : "ephemeral keys and locks") +
+                         " were not passed on: " + std::string(cause));
+}
+
+void EphemeralStores::report_unlogged() {
+  for (auto& group : groups_)
+    if (group->leadership) report_if_unlogged(*group, "this node stops");
+}
+
 void EphemeralStores::close(Group& group, const Error& error) {
   if (!group.leadership) return;
   if (own(group).store) SOMETIMES(ephemeral_store_ends);
-  if (own(group).store) own(group).begins_outdated = group.replica.status().last.index;
-  own(group).store.reset();
+  if (own(group).store || own(group).arrival)
+    own(group).begins_outdated = group.replica.status().last.index;
+  report_if_unlogged(group, error.text);
   own(group).begins.reset();
-  if (auto leaving = std::exchange(own(group).transfer, {}); leaving && leaving->then)
-    leaving->then();
-  auto requests = std::exchange(own(group).requests, {});
-  for (auto& [request, done] : requests) done(fail(error));
+  if (own(group).is_being_logged()) end_transfer(group, fail(error));
+  own(group).transfer.reset();
+  discard_store(group);
+  fail_waiting(group, error);
 }
 
 void EphemeralStores::on_new_range(Group& group) {
   if (!group.leadership || !own(group).store) return;
-  own(group).store.reset();
-  if (auto left = std::exchange(own(group).transfer, {}); left && left->then)
-    host_.scheduler->post(groups_.guard(std::move(left->then)));
-}
-
-void EphemeralStores::write_to_log(Group& group, Callback<void()> then) {
-  if (!group.leadership) return then();
-  if (own(group).transfer && own(group).transfer->then) {
-    // Another move is under way: both continue when the store is in the log.
-    own(group).transfer->then = [first = std::move(own(group).transfer->then),
-                                 second = std::move(then)]() mutable {
-      first();
-      second();
-    };
-    return;
-  }
-  if (!own(group).store || own(group).transfer || !group.leads()) return then();
-  own(group).begins_outdated = group.replica.status().last.index;
-  own(group).transfer.emplace(EphemeralState::Transfer{
-      .parts = own(group).store->hand_over(std::min(kPartBytes, options_.value_bytes_max),
-                                           groups_.level_of(group)),
-      .then = std::move(then)});
-  write_next_part(group);
-}
-
-bool EphemeralStores::write_to_log_at_once(Group& group) {
-  // An empty part tests the log, since hand_over() is costly and may evict keys.
-  if (!propose_part(group, 0, /*is_last=*/false, "")) return false;
-  SOMETIMES(ephemeral_store_leaves_a_slow_disk);
-  own(group).begins_outdated = group.replica.status().last.index;
-  own(group).transfer.emplace(EphemeralState::Transfer{.given = true});
-  const std::vector<std::string> parts = own(group).store->hand_over(
-      std::min(kPartBytes, options_.value_bytes_max), groups_.level_of(group));
-  for (size_t i = 0; i < parts.size(); ++i)
-    if (!propose_part(group, i, i + 1 == parts.size(), parts[i])) break;
-  return true;
-}
-
-bool EphemeralStores::propose_part(Group& group, size_t number, bool is_last,
-                                   std::string_view bytes) {
-  partition::Command part{.kind = partition::kEphemeralPart,
-                          .body = partition::ephemeral_part(number, is_last, bytes)};
-  return proposer_.propose(group, std::move(part), groups_.next_own_token()).has_value();
-}
-
-void EphemeralStores::write_next_part(Group& group) {
-  EphemeralState::Transfer& leaving = *own(group).transfer;
-  if (!leaving.then || (leaving.proposed > 0 && group.state.ephemeral_parts() != leaving.proposed))
-    return;
-  if (leaving.proposed < leaving.parts.size()) {
-    const size_t number = leaving.proposed++;
-    if (propose_part(group, number, leaving.proposed == leaving.parts.size(),
-                     leaving.parts[number]))
-      return;
-    SOMETIMES(ephemeral_store_not_left);
-  }
-  // In a turn of its own, for an entry may be in the middle of being applied.
-  host_.scheduler->post(groups_.guard([&group, then = std::exchange(leaving.then, {})]() mutable {
-    then();
-    if (group.leadership && own(group).transfer) own(group).transfer->given = true;
-  }));
-}
-
-void EphemeralStores::resume_if_still_leader(Group& group) {
-  if (!group.leads() || !own(group).transfer || !own(group).transfer->given ||
-      group.leadership->split_or_merge || group.replica.transferring())
-    return;
-  SOMETIMES(ephemeral_store_stays);
+  if (own(group).is_being_logged())
+    end_transfer(group, fail(ErrorCode::kUnavailable, "the partition's range has changed"));
   own(group).transfer.reset();
-  begin(group, EphemeralBegin::kGoesOn);
+  discard_store(group);
 }
 
 // Only the present replicas hold the logged store, so the leader loads it before the members change.
 void EphemeralStores::take_over_if_logged(Group& group) {
-  if (group.state.has_whole_ephemeral() && !own(group).store && !own(group).begins &&
+  if (group.state.has_whole_ephemeral() && !own(group).store && !own(group).is_opening() &&
       !group.leadership->split_or_merge && group.replica.can_serve() &&
-      !group.replica.transferring())
+      !group.replica.transferring() && !groups_.is_retired())
     begin(group, EphemeralBegin::kTakesOver);
 }
 

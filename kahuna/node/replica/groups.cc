@@ -105,7 +105,7 @@ LoopCounters Groups::counters() const {
   for (const auto& group : groups_) {
     if (group->leadership) counters.writes_pending += group->leadership->proposals->writes.size();
     counters.memory.log += group->replica.log_bytes();
-    counters.memory.operations += group->state.operation_bytes();
+    counters.memory.operations += group->state.operation_bytes() + group->ephemeral_reply_bytes();
   }
   return counters;
 }

@@ -71,6 +71,11 @@ class Groups final : SnapshotStreams::Hooks,
   Proposer& proposer() { return proposer_; }
   ReadIndex& reads() { return reads_; }
   EphemeralStores& ephemeral() { return ephemeral_; }
+  // The stored replies of ephemeral writes take their memory from the cache of keys.
+  void serve_ephemeral(ReadRequest&& request, Callback<void(Result<ReadAnswer>)> done) {
+    if (request.command || request.script) memory_.review_soon();
+    ephemeral_.serve(std::move(request), std::move(done));
+  }
   DiskPolicy& disk_policy() { return disk_policy_; }
   MemoryPolicy& memory_policy() { return memory_; }
   DiskReads& disk_reads() { return disk_reads_; }

@@ -40,10 +40,13 @@ Result<> LeaderTransfer::transfer(PartitionId id, NodeId to, Token token) {
     return {};
   };
   if (!group->leads() || !group->leadership->ephemeral->store) return start();
-  ephemeral_.write_to_log(*group, [this, group, token, start] {
-    if (auto begun = start(); !begun) hooks_.on_transfer(token, std::move(begun));
-    groups_.touch(*group);
-  });
+  ephemeral_.write_to_log(
+      *group,
+      [this, token, start](Result<> logged) {
+        if (logged) logged = start();
+        if (!logged) hooks_.on_transfer(token, std::move(logged));
+      },
+      {to, 1});
   return {};
 }
 
@@ -54,7 +57,7 @@ Result<> LeaderTransfer::check_limits(PartitionId id, const TransferLimits& limi
     return fail(ErrorCode::kInUse, "the partition has another leader by now");
   const Ephemeral* store = group->leadership->ephemeral->store.get();
   if (store &&
-      store->bytes() > std::min<uint64_t>(limits.ephemeral_bytes_max, Ephemeral::kHandOverBytesMax))
+      store->bytes() > std::min<uint64_t>(limits.ephemeral_bytes_max, PartsLimits().key_bytes))
     return fail(ErrorCode::kInUse, "the partition's ephemeral keys would not all arrive");
   return {};
 }
@@ -81,12 +84,13 @@ void LeaderTransfer::leave_bad_disk(Group& group) {
   const bool is_busy =
       group.leadership->split_or_merge || ephemeral.transfer || ephemeral.is_opening();
   if (is_busy && !health.is_stalled) return;
-  if (ephemeral.store && !is_busy) ephemeral_.write_to_log_at_once(group);
-  if (!begin(group, *target)) return;
-  SOMETIMES(leader_leaves_a_bad_disk);
   // The group serves between two attempts.
   next = now + options_.raft.election_timeout_max * 2;
-  groups_.touch(group);
+  ephemeral_.write_to_log_at_once(group, [this, &group, target](const Result<>&) {
+    if (!begin(group, *target)) return;
+    SOMETIMES(leader_leaves_a_bad_disk);
+    groups_.touch(group);
+  });
 }
 
 void LeaderTransfer::leave_slow_disk(Group& group) {
@@ -103,51 +107,72 @@ void LeaderTransfer::leave_slow_disk(Group& group) {
   // The oracle can close its window only after the reply to its last write (clock/oracle.h, ORC3).
   if (target && group.id == kMetaPartition && proposer_.owes_replies()) return;
   if (!target || group.leadership->ephemeral->transfer) return;
-  if (group.leadership->ephemeral->is_opening()) return;
-  const bool is_logged = has_store && ephemeral_.write_to_log_at_once(group);
-  if ((!is_slow && !is_logged) || !begin(group, *target)) return;
-  SOMETIMES(node_gives_way_for_its_disk);
-  slow_disk_.given_away(group.id, now);
-  groups_.publish(SlowDiskNotice{"partition " + std::to_string(group.id.value()) +
-                                 ": the disk of node '" + options_.name +
-                                 "' delays writes; leadership moves to another node"});
+  if (group.leadership->ephemeral->is_opening() || now < log_refuses_until_) return;
+  ephemeral_.write_to_log_at_once(group, [this, &group, target, is_slow](const Result<>& logged) {
+    const Time logged_at = host_.clock->now();
+    if (!logged && !is_slow) {
+      log_refuses_until_ = logged_at + options_.raft.election_timeout_min / 10;
+      return;
+    }
+    if (!begin(group, *target)) return;
+    SOMETIMES(node_gives_way_for_its_disk);
+    slow_disk_.given_away(group.id, logged_at);
+    groups_.publish(SlowDiskNotice{"partition " + std::to_string(group.id.value()) +
+                                   ": the disk of node '" + options_.name +
+                                   "' delays writes; leadership moves to another node"});
+  });
 }
 
 void LeaderTransfer::after_step(Group& group) {
   if (group.leads()) {
     if (disk_policy_.health().rank() != 0) leave_bad_disk(group);
     leave_slow_disk(group);
-    if (const auto& transfer = group.leadership->ephemeral->transfer; transfer && transfer->then)
-      return;
+    if (group.leadership->ephemeral->is_being_logged()) return;
   }
   if (hand_overs_.active()) hand_overs_.look(group.replica, host_.clock->now());
-  if (!handed_over_) ephemeral_.resume_if_still_leader(group);
+  ephemeral_.resume_if_still_leader(group);
 }
 
 void LeaderTransfer::hand_over(Callback<void()> done) {
   handed_over_ = std::move(done);
   groups_.retire();
-  const Time now = host_.clock->now();
   for (auto& group : groups_) {
     ++stores_leaving_;
-    ephemeral_.write_to_log(*group, [this, left = group.get()] {
+    const auto leave = [this, left = group.get()](const Result<>&) {
       --stores_leaving_;
       hand_overs_.retire(left->replica, host_.clock->now());
       if (left->replica.has_ready()) groups_.touch(*left);
       consider_handed_over();
-    });
+    };
+    // Only the memory of another replica could keep the store.
+    const raft::Configuration& members = group->replica.configuration();
+    if (members.joint() || members.voters != std::vector{group->replica.leader()})
+      ephemeral_.write_to_log(*group, leave);
+    else
+      leave({});
   }
-  timer_.start_at(now + options_.raft.election_timeout_max * 2, [this] {
-    SOMETIMES(node_hands_over_in_vain);
-    std::exchange(handed_over_, {})();
-  });
+  stop_began_ = host_.clock->now();
+  await_progress();
   consider_handed_over();
+}
+
+void LeaderTransfer::await_progress() {
+  // Service managers kill a node after 90 seconds.
+  constexpr Duration kProgressMax = Duration::seconds(60);
+  const Time progress =
+      std::clamp(ephemeral_.last_progress(), stop_began_, stop_began_ + kProgressMax);
+  const Time deadline = progress + options_.raft.election_timeout_max * 2;
+  if (host_.clock->now() < deadline) return timer_.start_at(deadline, [this] { await_progress(); });
+  SOMETIMES(node_hands_over_in_vain);
+  ephemeral_.report_unlogged();
+  std::exchange(handed_over_, {})();
 }
 
 void LeaderTransfer::consider_handed_over() {
   if (!timer_.is_pending() || stores_leaving_ > 0 || hand_overs_.leaving() > 0) return;
   if (!last_entries_are_durable()) return;
   timer_.cancel();
+  ephemeral_.report_unlogged();
   host_.scheduler->post(std::exchange(handed_over_, {}));
 }
 

@@ -44,7 +44,8 @@ class LeaderTransfer {
   void after_step(Group& group);
   void on_new_health() { next_attempt_.clear(); }
 
-  // The node stops: all leaders hand over, and no replica campaigns. `done` runs after that, or after a timeout.
+  // The node stops: all leaders hand over, and no replica campaigns. `done` runs after that, or
+  // after two election timeouts in which no ephemeral store has made progress.
   void hand_over(Callback<void()> done);
   void consider_handed_over();
 
@@ -55,6 +56,7 @@ class LeaderTransfer {
  private:
   void leave_bad_disk(Group& group);
   void leave_slow_disk(Group& group);
+  void await_progress();
   void prepare_hand_over(Group& group);
   bool last_entries_are_durable();
 
@@ -71,7 +73,9 @@ class LeaderTransfer {
       [this](PartitionId id) { prepare_hand_over(*groups_.find(id)); }};
   CloseWindow close_window_;
   std::map<PartitionId, Time> next_attempt_;  // of leave_bad_disk()
+  Time log_refuses_until_;                    // leave_slow_disk() pauses until then
   Callback<void()> handed_over_;
+  Time stop_began_;
   Timer timer_{*host_.clock};
   size_t stores_leaving_ = 0;  // ephemeral stores on their way into the log
   std::vector<std::pair<Group*, Index>> last_entries_;  // a stop waits until they are durable

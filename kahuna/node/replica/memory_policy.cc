@@ -55,7 +55,7 @@ void MemoryPolicy::review() {
   size_t replies = 0, with_intents = 0, log = 0, led = 0, all = 0;
   for (const auto& group : groups_) {
     replies += group->state.reply_bytes();
-    with_intents += group->state.operation_bytes();
+    with_intents += group->state.operation_bytes() + group->ephemeral_reply_bytes();
     log += group->replica.log_bytes();
     led += group->leads() ? 1 : 0;
     ++all;

@@ -59,10 +59,12 @@ bool Reconfigurer::move_group(Group& group) {
   if (!step || (step->successor && group.leadership->ephemeral->is_opening())) return false;
   if (step->successor && group.leadership->ephemeral->store) {
     if (!group.leadership->ephemeral->transfer)
-      ephemeral_.write_to_log(group, [this, &group, to = step->successor] {
-        (void)transfers_.begin(group, to);
-        groups_.touch(group);
-      });
+      ephemeral_.write_to_log(
+          group,
+          [this, &group, to = step->successor](const Result<>& logged) {
+            if (logged) (void)transfers_.begin(group, to);
+          },
+          step->successor);
     return true;
   }
   if (step->successor && transfers_.begin(group, step->successor)) {

@@ -27,7 +27,7 @@ Result<> SplitMerge::may_begin(Group& group, const partition::Command& command) 
   const raft::Replica& replica = group.replica;
   if (!replica.can_serve() || !proposer_.has_timestamp(group) || replica.transferring() ||
       group.leadership->ephemeral->transfer || group.leadership->ephemeral->begins ||
-      groups_.is_retired())
+      group.leadership->ephemeral->is_opening() || groups_.is_retired())
     return fail(ErrorCode::kUnavailable,
                 "the partition is changing its leader; try again in a moment");
   if (command.kind == partition::kAbsorb) return {};
@@ -110,16 +110,14 @@ void SplitMerge::propose_when_saved(Group& group) {
   own(group)->phase = Phase::kProposing;
   const bool has_ephemeral =
       group.leadership->ephemeral->store && command.kind != partition::kFreeze;
-  const auto propose = [this, &group, has_ephemeral, token = own(group)->token] {
+  const auto propose = [this, &group, token = own(group)->token](Result<> logged) {
     if (!is_under_way(group, token)) return;
-    if (has_ephemeral && !group.state.has_whole_ephemeral())
-      return end(group, fail(ErrorCode::kOverloaded,
-                             "the partition's log does not take its ephemeral keys now"));
+    if (!logged) return end(group, std::move(logged));
     const auto entry = proposer_.propose_now(group, own(group)->command, token);
     if (!entry) return end(group, fail(entry.error()));
     own(group)->at = *entry;
   };
-  has_ephemeral ? ephemeral_.write_to_log(group, propose) : propose();
+  has_ephemeral ? ephemeral_.write_to_log(group, propose) : propose({});
 }
 
 // A command that was proposed is answered like any write.

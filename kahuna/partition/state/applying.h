@@ -128,8 +128,7 @@ class StateMachine::Applying final : public Change {
                          (how == EphemeralBegin::kTakesOver && state_.ephemeral_left);
     if (!goes_on)
       state_.ephemeral_begins = count_after_ephemeral_loss(state_.ephemeral_begins, version());
-    state_.ephemeral_taken = state_.ephemeral_parts;
-    state_.ephemeral_parts.clear();
+    state_.ephemeral_taken = std::exchange(state_.ephemeral_parts, {});
     if (how != EphemeralBegin::kTakesOver || !goes_on) state_.ephemeral_taken.clear();
     state_.ephemeral_left = false;
     state_.ephemeral_begin = {entry_.index, entry_.term};

@@ -72,7 +72,7 @@ void Clones::start_clone(size_t number) {
   options.listen = {world_.name(clone.handle), Nodes::kPort};
   options.founder_entry_outdated = true;
   options.fronts.clear();
-  options.on_damage = nullptr;
+  options.on_damage = options.on_ephemeral_loss = nullptr;
   options.take_backup = nullptr;
   const auto restart = [this, number, start = world_.incarnation(clone.handle)] {
     const NodeHandle machine = clones_[number].handle;

@@ -55,7 +55,7 @@ node::Options SecondCluster::options() {
   o.limits.level_max = kCurrentSemanticLevel;
   o.sessions_max = 0;
   o.fronts.clear();
-  o.on_damage = nullptr;
+  o.on_damage = o.on_ephemeral_loss = nullptr;
   o.take_backup = nullptr;
   return o;
 }

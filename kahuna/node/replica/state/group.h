@@ -112,6 +112,10 @@ struct Group {
         state(std::move(its_state)),
         apply(ApplyState{applied}) {}
 
+  size_t ephemeral_reply_bytes() const {
+    const Ephemeral* store = leadership ? leadership->ephemeral->store.get() : nullptr;
+    return store ? store->reply_bytes() : 0;
+  }
   // Raft's role may change within a turn, before `leadership` follows it. This demands both.
   bool leads() const {
     return leadership && replica.role() == raft::Role::kLeader &&

@@ -24,7 +24,12 @@ inline void check_invariants(const Group& group) {
     CHECK_LE(proposals.writes.back().at.index, status.last.index);
   }
   if (proposals.has_timestamp) CHECK(proposals.held.empty());  // G4
-  if (group.leadership->ephemeral->transfer) CHECK(group.leadership->ephemeral->store != nullptr);
+  const EphemeralState& ephemeral = *group.leadership->ephemeral;
+  const bool has_store = ephemeral.store || ephemeral.is_opening();
+  if (ephemeral.transfer) CHECK(has_store);
+  // EPH4: no planned change of leader begins before the attempt to log the store has ended.
+  if (has_store && group.replica.transferring())
+    CHECK(ephemeral.transfer && ephemeral.transfer->outcome);
 }
 
 }  // namespace kahuna::node

@@ -64,22 +64,43 @@ struct Deadlines {
 // EphemeralStores::close() resets all but `shown`, `versions` and `begins_outdated`. It runs at the
 // end of the term, and when a begin entry is refused or overtaken by a freeze.
 struct EphemeralState {
-  struct Transfer {
-    std::vector<std::string> parts;  // of the store, for the next leader
-    size_t proposed = 0;             // how many of them
-    Callback<void()> then;           // taken and run once the parts are applied, or on a failure
-    bool given = false;              // `then` has run, or there was none
+  // The former leader's store, from the applied begin entry until it is loaded.
+  struct Arrival {
+    std::optional<PartsReader> parts;  // until `store` has them
+    uint64_t losses = 0;               // as the begin entry has left them
+    std::unique_ptr<Ephemeral> store;
   };
-  std::unique_ptr<Ephemeral> store;  // from an applied begin entry until the range changes
+  // The store on its way into the log.
+  struct Transfer {
+    struct Flight {
+      Index entry;
+      Time proposed;
+    };
+    std::vector<Callback<void(Result<>)>> waiters;  // until `outcome` is set
+    bool is_at_once = false;                        // no part waits for another one to be applied
+    ReplicaId successor;                            // must have all parts too; may be none
+    std::optional<PartsWriter> writer;              // once the store is open
+    std::optional<PartsWriter::Part> next;          // encoded, and not proposed yet
+    uint64_t proposed = 0;                          // how many parts
+    std::deque<Flight> flights;                     // the parts that are not applied
+    size_t flights_max = 4;
+    Index last_entry, successor_match;
+    Time progress;  // the last one
+    std::optional<Result<>> outcome;
+  };
+  std::unique_ptr<Ephemeral> store;  // from its opening until the range changes
+  std::optional<Arrival> arrival;
+  bool awaits_step = false;  // in the queue of EphemeralStores
   ShownVersions shown;
   UniqueVersions versions;
   std::vector<std::pair<ReadRequest, Callback<void(Result<ReadAnswer>)>>> requests;  // that wait
-  std::optional<Transfer> transfer;  // from logging the store until it resumes or the range changes
+  std::optional<Transfer> transfer;  // until the store resumes or the range changes
   std::optional<Time> begins;  // a begin entry was proposed then; until it is applied, or close()
   Index begins_outdated;  // begins up to here are ignored; set when the store is logged or closed
 
   // The entry that opens the store consumes the logged copy, so leadership must stay meanwhile.
-  bool is_opening() const { return begins && !store; }
+  bool is_opening() const { return (begins || arrival) && !store; }
+  bool is_being_logged() const { return transfer && !transfer->outcome; }
 };
 
 // A split without a boundary gets one in `command` before it is proposed.
