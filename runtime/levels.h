@@ -16,11 +16,10 @@ inline constexpr SemanticLevel kBodiesLevel{3};
 inline constexpr SemanticLevel kSplitMergeLevel{4};  // partitions split, merge and move
 inline constexpr SemanticLevel kKeyspaceLevel{5};    // keyspaces for the clients of etcd
 
-inline constexpr SemanticLevel kConfirmLevel{6};       // leaders mark uncertain reads
-inline constexpr SemanticLevel kForgottenRowLevel{6};  // a hand-over carries the forgotten names
-inline constexpr SemanticLevel kLargeStepLevel{6};     // keyspaces: shared places, wider limits
-inline constexpr SemanticLevel kRelayLevel{6};         // the kRelay frame
-inline constexpr SemanticLevel kWithdrawLevel{6};      // forwarded waiters leave a lock's queue
+inline constexpr SemanticLevel kConfirmLevel{6};    // leaders mark uncertain reads
+inline constexpr SemanticLevel kLargeStepLevel{6};  // keyspaces: shared places, wider limits
+inline constexpr SemanticLevel kRelayLevel{6};      // the kRelay frame
+inline constexpr SemanticLevel kWithdrawLevel{6};   // forwarded waiters leave a lock's queue
 
 inline constexpr SemanticLevel kCommitMarginLevel{7};     // a keyspace keeps its history longer
 inline constexpr SemanticLevel kDeferredHeadersLevel{7};  // in the journal
@@ -66,11 +65,10 @@ inline constexpr SemanticLevel kLockPlacesLevel{12};  // a lock's queue passes t
 inline constexpr SemanticLevel kExpiryMarkLevel{13};     // the tombstone of an expiry is marked
 inline constexpr SemanticLevel kWrongTypeLevel{13};      // a plan gets no collection of Redis
 inline constexpr SemanticLevel kKeptLeaseLevel{13};      // keeping the time keeps the lease
-inline constexpr SemanticLevel kWriteBarrierLevel{13};   // backups and holds pause the writers
+inline constexpr SemanticLevel kWriteBarrierLevel{13};   // a backup keeps the order of writes
 inline constexpr SemanticLevel kDowntimeLevel{13};       // deadlines count the downtime
 inline constexpr SemanticLevel kCreatorMarkLevel{13};    // a key's creator sets the mark of Redis
 inline constexpr SemanticLevel kListingReadsLevel{13};   // a commit validates Redis' listings
 inline constexpr SemanticLevel kMemberNumbersLevel{13};  // each member has a number of its own
-inline constexpr SemanticLevel kHandOverUnitsLevel{13};  // ephemeral locks travel before the keys
 
 }  // namespace kahuna

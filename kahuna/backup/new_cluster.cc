@@ -51,9 +51,9 @@ Result<bool> NewCluster::has(std::string_view position) {
 }
 
 Result<> NewCluster::add(const partition::DumpPage& page,
-                         const partition::DumpPage::Records& records, int64_t late_ms) {
+                         const partition::DumpPage::Records& records, PageTime read) {
   engine::WriteBatch batch;
-  RETURN_IF_ERROR(state_->add(page, records, late_ms, batch));
+  RETURN_IF_ERROR(state_->add(page, records, read, batch));
   return batch.empty() ? Result<>() : store_->write(batch);
 }
 

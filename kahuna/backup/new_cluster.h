@@ -21,9 +21,9 @@ class NewCluster {
   // A directory for the caller's own files. It is removed with this object.
   std::string scratch() const { return staging(0) + "/scratch"; }
   Result<bool> has(std::string_view position);
-  // Adds some records of a page that was read `late_ms` after the restored moment.
+  // Adds some records of a page.
   Result<> add(const partition::DumpPage& page, const partition::DumpPage::Records& records,
-               int64_t late_ms);
+               PageTime read);
   // No record is newer than `at`.
   Result<Founded> finish(Timestamp at);
 

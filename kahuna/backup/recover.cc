@@ -80,7 +80,8 @@ Result<> commit_intent(Replica& replica, const std::string& position,
     }
     if (std::exchange(record.tombstone, write.deletes)) record.created = {commit, record.revision};
     const uint64_t ttl_ms = write.deletes ? partition::Limits().forget_after_ms : write.ttl_ms;
-    if (ttl_ms > 0) record.fields.deadline = LogTime(replica.state.log_time().value() + ttl_ms);
+    const LogTime now = replica.state.key_time(replica.state.log_time());
+    if (ttl_ms > 0) record.fields.deadline = LogTime(now.value() + ttl_ms);
   }
   if (!record.version) return {};
   engine::WriteBatch batch;
@@ -108,13 +109,14 @@ Result<Timestamp> copy_range(Replica& replica, const partition::Descriptor& rang
   Timestamp latest = replica.state.last_version();
   if (const auto window = replica.state.get(node::kTimelineKey); window && *window)
     latest = std::max(latest, node::read_timestamp((*window)->value));
+  const auto wall_ms = replica.state.downtime().wall_ms(replica.state.log_time());
   partition::DumpRequest request{.from = range.start};
   do {
     ASSIGN_OR_RETURN(const auto page, partition::dump_page(replica.state, request, kLatest));
     ASSIGN_OR_RETURN(auto records, page.records());
     std::erase_if(records, [&](const auto& each) { return !range.contains(each.first); });
     for (const auto& [position, record] : records) latest = std::max(latest, record.version);
-    RETURN_IF_ERROR(cluster.add(page, records, /*late_ms=*/0));
+    RETURN_IF_ERROR(cluster.add(page, records, {.wall_ms = wall_ms}));
     request.from = page.next;
   } while (!request.from.empty() && range.contains(request.from));
   return latest;

@@ -117,7 +117,9 @@ Result<Timestamp> read_chain(const Chosen& chosen, const Access& access, Layers 
                     "this backup is incremental; name the directory that holds it and its parents");
       if (!moment) moment = summary.at;
       ASSIGN_OR_RETURN(const auto records, layers.select(page, moment));
-      return add(page, records, static_cast<int64_t>(read_ms - txn::millis_of(moment)));
+      return add(page, records,
+                 {.late_ms = static_cast<int64_t>(read_ms - txn::millis_of(moment)),
+                  .wall_ms = static_cast<int64_t>(read_ms)});
     };
     RETURN_IF_ERROR(read_archive(chosen.chain[i].path, access, visit));
     layers.end_backup();

@@ -30,7 +30,7 @@ Result<Chosen> choose_chain(const Source& source);
 
 // As NewCluster::add().
 using AddRecords = std::function<Result<>(const partition::DumpPage&,
-                                          const partition::DumpPage::Records&, int64_t late_ms)>;
+                                          const partition::DumpPage::Records&, PageTime)>;
 // Passes on the records that count, and returns their moment. Errors: read_archive().
 Result<Timestamp> read_chain(const Chosen& chosen, const Access& access, Layers layers,
                              const AddRecords& add);

@@ -10,6 +10,7 @@
 #include "kahuna/partition/format/map.h"
 #include "kahuna/partition/format/restored.h"
 #include "kahuna/partition/format/sequence.h"
+#include "kahuna/partition/state/due_keys.h"
 #include "kahuna/partition/state/keyspaces.h"
 #include "kahuna/txn/timeline.h"
 
@@ -20,19 +21,26 @@ constexpr raft::LogPosition kRestoredBase{Index(1000), raft::kFoundingBase.term}
 constexpr LogTime kRestoredLogTime{1000};
 constexpr size_t kRestoredReplicas = 3;
 
+// The old clock showed `read_at` so long after the time at which the new one begins. A deadline
+// that has passed by then lies just before that.
+LogTime restored_deadline(LogTime read_at, int64_t late_ms, LogTime deadline) {
+  if (deadline <= partition::kLeaseEnded) return deadline;
+  const int64_t left_ms = static_cast<int64_t>(deadline.value() - read_at.value()) + late_ms;
+  return LogTime(kRestoredLogTime.value() + static_cast<uint64_t>(std::max<int64_t>(left_ms, -1)));
+}
+
 }  // namespace
 
 RestoredState::RestoredState(Target target, Host& host) : target_(std::move(target)) {
   founded_.cluster = ClusterId(host.random("cluster").next() | 1);
-  int64_t wall_ms = host.clock->wall().nanos() / 1'000'000;
   // A time before 1970 would wrap to a timestamp that every replica refuses.
-  wall_ms = std::max<int64_t>(wall_ms, 0);
+  wall_ms_ = std::max<int64_t>(host.clock->wall().nanos() / 1'000'000, 0);
   // After a crash a cluster's clock is up to one window ahead.
-  now_ = txn::timestamp_of(static_cast<uint64_t>(wall_ms) + txn::Timeline::kWindowMillis);
+  now_ = txn::timestamp_of(static_cast<uint64_t>(wall_ms_) + txn::Timeline::kWindowMillis);
 }
 
 Result<> RestoredState::add(const partition::DumpPage& page,
-                            const partition::DumpPage::Records& records, int64_t late_ms,
+                            const partition::DumpPage::Records& records, PageTime read,
                             engine::WriteBatch& batch) {
   if (target_.resets_clock && partition::millis_since_2025(now_) == 0)
     return fail(ErrorCode::kInvalid,
@@ -46,15 +54,18 @@ Result<> RestoredState::add(const partition::DumpPage& page,
     founded_.schedule =
         node::decode_backup_schedule(page.backup_schedule).value_or(node::BackupSchedule());
   }
-  const auto convert = [&](LogTime deadline) {
-    if (deadline <= partition::kLeaseEnded) return deadline;
-    const int64_t left_ms =
-        static_cast<int64_t>(deadline.value() - page.log_time.value()) + late_ms;
-    return LogTime(kRestoredLogTime.value() + static_cast<uint64_t>(std::max<int64_t>(left_ms, 0)));
-  };
+  const auto convert = std::bind_front(restored_deadline, page.log_time, read.late_ms);
+  int64_t keys_late_ms = read.late_ms;  // NC8
+  if (read.wall_ms && !target_.keeps_ttls)
+    keys_late_ms =
+        std::min(keys_late_ms, *read.wall_ms + partition::Downtime::kMarginMs - wall_ms_);
   std::string value;
   for (auto [position, record] : records) {
-    record.fields.deadline = convert(record.fields.deadline);
+    const int64_t late_ms = partition::keeps_log_time(record.fields) ? read.late_ms : keys_late_ms;
+    record.fields.deadline = restored_deadline(page.log_time, late_ms, record.fields.deadline);
+    if (!record.tombstone && partition::is_due(record.fields, kRestoredLogTime) &&
+        partition::owner_bytes_of_page(position) == 0)
+      ++founded_.expired_keys;
     if (partition::is_lock(position)) {
       record.revision = Revision(next_token(record.revision.next()).value() - 1);
       if (!record.tombstone)
@@ -144,6 +155,11 @@ const Founded& RestoredState::finish(Timestamp at, engine::WriteBatch& batch) {
     founded_.schedule.set_ms = static_cast<int64_t>(txn::millis_of(now_));
     put("__kahuna:setting:backup-schedule", node::encode(founded_.schedule));
   }
+  // NC8. A clock that is behind the data has subtracted no age. The age has lost the margin already.
+  if (!target_.keeps_ttls)
+    state_.downtime.origins[partition::Downtime::kAnyMember] =
+        std::max(wall_ms_, static_cast<int64_t>(txn::millis_of(at))) -
+        static_cast<int64_t>(kRestoredLogTime.value()) - partition::Downtime::kMarginMs;
   std::string value;
   partition::make_state_value(state_, value);
   for (const partition::Descriptor& each : partition::founding_descriptors(target_.partitions)) {

@@ -6,7 +6,9 @@
 //      (partition/format/restored.h);
 //   NC6 a reset of the clock lowers all later versions to the restore's time. It lowers no token and
 //       no revision: those above their floor rise with the time, as the floor does;
-//   NC7 the schedule of backups is paused, so that a trial writes nothing to the old cluster's target.
+//   NC7 the schedule of backups is paused, so that a trial writes nothing to the old cluster's target;
+//   NC8 keys lose the backup's age, and then the time until the new cluster's start. Locks and leases
+//       keep the time that they had left.
 #pragma once
 
 #include "kahuna/engine/engine.h"
@@ -25,6 +27,7 @@ struct Target {
   uint64_t skipped_tokens = 0;   // the next fencing token of every lock rises by at least so much
   uint64_t skipped_numbers = 0;  // of every sequence that does not cycle
   bool resets_clock = false;     // NC6
+  bool keeps_ttls = false;       // keys too keep the time that they had left
 
   std::string directory_of(const std::string& name) const {
     return founders.size() == 1 ? directory : directory + "/" + name;
@@ -35,6 +38,7 @@ struct Founded {
   ClusterId cluster = {};
   Timestamp at = {};
   uint64_t records = 0;
+  uint64_t expired_keys = 0;  // NC8; they are among the records
   bool has_users = false;
   std::optional<size_t> replicas = {};  // the old cluster's factor; older backups lack it
   node::BackupSchedule schedule = {};   // NC7
@@ -44,14 +48,20 @@ struct Founded {
   std::vector<std::string> repeating_sequences = {}, exhausted_sequences = {};
 };
 
+// When a page was read.
+struct PageTime {
+  int64_t late_ms = 0;                  // after the restored moment
+  std::optional<int64_t> wall_ms = {};  // since 1970; none: unknown
+};
+
 class RestoredState {
  public:
   // `host` gives the cluster's id and the time of the restore.
   RestoredState(Target target, Host& host);
 
-  // Adds to `batch` some records of a page that was read `late_ms` after the restored moment.
+  // Adds to `batch` some records of a page.
   Result<> add(const partition::DumpPage& page, const partition::DumpPage::Records& records,
-               int64_t late_ms, engine::WriteBatch& batch);
+               PageTime read, engine::WriteBatch& batch);
   // Adds the last rows. No record is newer than `at`.
   const Founded& finish(Timestamp at, engine::WriteBatch& batch);
   // Without members.
@@ -69,6 +79,7 @@ class RestoredState {
   Timestamp earliest(Timestamp version) const { return is_reset(version) ? Timestamp() : version; }
 
   const Target target_;
+  int64_t wall_ms_ = 0;        // when the restore began
   Timestamp now_;              // no clock of the old cluster was ahead of it when the restore began
   partition::StateRow state_;  // of every partition
   Founded founded_;

@@ -17,10 +17,11 @@ Result<BackupChunk> read_backup_chunk(const backup::Chosen& chosen, const backup
     return (2 * (sizeof record + record.position.size())) + record.value.size();
   };
   const auto add = [&](const partition::DumpPage& page, const partition::DumpPage::Records& rows,
-                       int64_t late_ms) -> Result<> {
+                       backup::PageTime read) -> Result<> {
     for (const auto& [position, row] : rows) {
       if (!selection.contains(position)) continue;
-      Record record = record_of(position, row, page.log_time, Time() + Duration::millis(late_ms));
+      Record record =
+          record_of(position, row, page.log_time, Time() + Duration::millis(read.late_ms));
       bytes += bytes_of(record);
       found.emplace(position, std::move(record));
       // The range only shrinks, so an older backup cannot add a record whose successor was dropped.

@@ -419,6 +419,7 @@ node::Options Cluster::node_options(size_t node) {
   o.flush_interval = options_.flush_interval;
   o.salvage_batch_bytes = options_.salvage_batch_bytes;
   o.sign_of_life_interval = options_.sign_of_life_interval;
+  o.counts_downtime = options_.counts_downtime;
   o.quiet_probe_interval = options_.quiet_probe_interval;
   o.campaign_pace = options_.campaign_pace;
   o.slow_disk = options_.slow_disk;

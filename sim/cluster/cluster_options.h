@@ -51,6 +51,8 @@ struct ClusterOptions {
   Duration compaction_lag;
   Duration flush_takes;  // longest delay of each step of a flush (engine::Pace) in the first phase
   size_t salvage_batch_bytes = size_t{1} << 20;  // of a damaged engine, copied at once
+  // Downtime counts where one wall clock at most goes wrong.
+  bool counts_downtime = true, has_wrong_clock = false;
   Duration sign_of_life_interval = Duration::seconds(2);
   Duration quiet_probe_interval = Duration::seconds(10);
   Duration campaign_pace = Duration::micros(150);

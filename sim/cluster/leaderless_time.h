@@ -1,4 +1,4 @@
-// Sums the time in which some partition has no leader or is frozen. Times to live may stand still
+// Sums the time in which some partition has no leader or is frozen. Leases and locks stand still
 // meanwhile (docs/guides/keys.md), so model tests do not count it as a delay.
 #pragma once
 

@@ -132,10 +132,10 @@ Result<> write_restored_stores(World& world, Cluster& cluster, const std::vector
   RestoredRecords restored;
   const backup::Layers layers(
       [&](std::string_view position) { return restored.contains(position); });
-  const auto add = [&](const partition::DumpPage& page, const auto& records, int64_t late_ms) {
+  const auto add = [&](const partition::DumpPage& page, const auto& records, auto read) {
     for (const auto& [position, record] : records)
       restored[std::string(position)] = content_of(position, record);
-    return state->add(page, records, late_ms, rows);
+    return state->add(page, records, read, rows);
   };
   ASSIGN_OR_RETURN(const backup::Chosen chosen, choose_chain(backup.source));
   ASSIGN_OR_RETURN(const Timestamp moment, read_chain(chosen, backup.source.access, layers, add));

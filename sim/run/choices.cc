@@ -44,6 +44,7 @@ class ChoiceDraws {
     RETURN_IF_ERROR(draw_fault_kinds());
     RETURN_IF_ERROR(fit_cluster());
     draw_machines();
+    fit_downtime();
     redis::prepare(spec_, state_, run_.faults, run_.world,
                    run_.cluster.engine == EngineKind::kRocks);
     records::prepare(spec_, state_);
@@ -216,6 +217,19 @@ class ChoiceDraws {
     limits.drift_ppb_max =
         limits.clocks_unbounded ? 200'000'000 : run_.cluster.raft.clock_drift_ppm_max * 1000;
     run_.world = draw_world(spec_, run_.faults, limits);
+  }
+
+  // Most clocks must be right, or keys may end early (kahuna/partition/format/downtime.h).
+  void fit_downtime() {
+    constexpr uint32_t kDriftPpbMax = 1'000'000;
+    using enum FaultKind;
+    const auto has = [this](FaultKind kind) { return run_.faults.has(kind); };
+    // A copy runs by another machine's clock, and a restored cluster may have one member.
+    const bool has_two_wrong = has(kWrongClock) && (has(kClone) || has(kRestore));
+    run_.cluster.has_wrong_clock = has(kWrongClock) || has(kClone) || run_.scenario;
+    run_.cluster.counts_downtime = spec_.flag("counts-downtime", 1, 1) && !has(kClockStep) &&
+                                   !has(kClockFreeze) && !has(kClockLeap) && !has_two_wrong &&
+                                   run_.world.clock.drift_ppb_max <= kDriftPpbMax;
   }
 
   const RunOptions& options_;

@@ -203,6 +203,8 @@ void must_keep_time(Stage& s, User& user, User::Expiring expiring,
 
 // A planned change takes a few round trips and syncs, and those may be added.
 constexpr Duration kPlannedChange = 1_s;
+// To the time to live of a key, however long it lasts.
+constexpr Duration kOutageAdds = 1_s;
 
 void planned_changes_add_no_time(Stage& s) {
   User user(s);
@@ -239,10 +241,11 @@ void crashes_add_little_time(Stage& s) {
       wait_up_to(s, 15_s);
       std::vector<size_t> crashed{s.settle()};
       if (s.random().chance(1, 2)) crashed = {0, 1, 2};
-      return ttl / 100 + time_without_a_leader(s, [&] {
-               for (const size_t node : crashed) s.crash(node);
-               for (const size_t node : crashed) s.start(node);
-             });
+      const Duration leaderless = time_without_a_leader(s, [&] {
+        for (const size_t node : crashed) s.crash(node);
+        for (const size_t node : crashed) s.start(node);
+      });
+      return expiring == User::kKey ? kOutageAdds : (ttl / 100) + leaderless;
     });
   }
   s.run(user.left(expiring) + 500_ms);
@@ -255,16 +258,37 @@ void crashes_add_little_time(Stage& s) {
   s.must("no stamps are written for a tombstone", s.last(s.settle()) == last);
 }
 
-void a_stop_of_the_only_node_adds_its_downtime(Stage& s) {
+// Stops all nodes, or all but one, for 20 seconds. Among three, one clock may then step.
+void have_an_outage(Stage& s) {
+  const bool is_planned = s.random().chance(1, 2);
+  const size_t first = s.nodes() > 1 ? s.random().below(2) : 0;
+  for (size_t node = first; node < s.nodes(); ++node) is_planned ? s.stop(node) : s.crash(node);
+  s.must("the nodes stop", [&] { return !s.up(first) && !s.up(s.nodes() - 1); });
+  s.run(20_s);
+  if (s.nodes() > 1 && s.random().chance(1, 2)) s.clock(1).step_wall(86'400_s);
+  for (size_t node = first; node < s.nodes(); ++node) s.start(node);
+}
+
+void only_keys_count_an_outage(Stage& s) {
   User user(s);
-  const auto expiring = User::Expiring(s.random().below(3));
-  user.create(expiring, 36'000_s);
-  for (int round = 0; round < 3; ++round) {
-    must_keep_time(s, user, expiring, [&] {
+  user.create(User::kKey, 36'000_s);
+  for (int round = 0; round < 3 && s.going(); ++round) {
+    must_keep_time(s, user, User::kKey, [&] {
       wait_up_to(s, 60_s);
-      return time_without_a_leader(s, [&] { s.restart(0); });
+      have_an_outage(s);
+      return kOutageAdds;
     });
+    s.settle();
   }
+  for (const User::Expiring expiring : {User::kLease, User::kLock, User::kKey})
+    user.create(expiring, 19_s);
+  have_an_outage(s);
+  s.must("the first read misses the key", user.left(User::kKey) == Duration());
+  const Duration left = user.left(User::kLease);
+  if (left == Duration()) return s.must("only a leader that runs ends a lease", s.nodes() > 1);
+  s.must("the lock lasts like the lease", user.left(User::kLock) + 500_ms > left);
+  s.run(left + 500_ms);
+  s.must("the lease ends on time", user.left(User::kLease) == Duration());
 }
 
 // Slow links make the backlog last for seconds.
@@ -414,10 +438,12 @@ constexpr Scenario kDeadlineScenarios[] = {
      "hand-overs, restarts, a split and a merge add nothing to a time to live",
      "repartitions=on,rate=1,slow-disk-after-ms=0", "", planned_changes_add_no_time},
     {"ttl-crash", "L-5",
-     "a crash adds the time without a leader and 1 % to a time to live in an idle partition",
+     "a crash adds a second to an idle key, and the time without a leader and 1 % to a lock",
      "rate=1,expiry=0,leases=0,quiesce=late,slow-disk-after-ms=0", "", crashes_add_little_time},
-    {"ttl-restart", "L-6", "a restart of the only node adds its downtime to a time to live",
-     "nodes=1,rate=1,slow-disk-after-ms=0", "", a_stop_of_the_only_node_adds_its_downtime},
+    {"ttl-restart", "L-6", "keys count the downtime of the only node, and locks and leases do not",
+     "nodes=1,rate=1,slow-disk-after-ms=0", "", only_keys_count_an_outage},
+    {"ttl-outage", "", "keys count the downtime of a majority, also if one wall clock steps",
+     "rate=1,slow-disk-after-ms=0", "", only_keys_count_an_outage},
     {"ttl-backlog", "",
      "a lock, a lease and a key in use end ahead of thousands of due keys, also under a new leader",
      "rate=1,slow-disk-after-ms=0,disk.kind=fast,disk.tail_per_million=0,index-step=1024,"

@@ -249,7 +249,7 @@ constexpr Scenario kReadScenarios[] = {
     {"client-retries", "H-K35", "replies are lost and clients retry: no write is applied twice",
      "rate=200,mix.set=60,timeout=8s,attempt-timeout=200ms", "delay,drift", answers_lost},
     {"clock-jumps", "H-K39", "wall clocks jump by up to an hour, both ways, across failovers",
-     "rate=100", "skew,drift,clock-rate", wall_clocks_jump},
+     "rate=100,counts-downtime=off", "skew,drift,clock-rate", wall_clocks_jump},
     {"lease-paused", "T-18", "a leader with a lease is paused, and resumes with requests waiting",
      "reads=lease,clock-drift-ppm-max=200000,rate=100,processes=100,mix.get=60,quiesce=off,timeout="
      "6s,"

@@ -95,6 +95,14 @@ def exports(nodes):
     for wrong in (b'b,"2', b"b,2,3,4", b"a,2", b"b,2,1.5", b"__kahuna:users,2", b"b"):
         assert b"line 3" in nodes("import", "-", feed=b"key,value,ttl_ms\na,1\n" + wrong, status=2)
     nodes("get", "a", status=1)
+    hour_ago = int(time.time() - 3600) * 1000
+    aged = f"key,value,ttl_ms,exported_ms\naged/over,1,600000,{hour_ago}\naged/left,1,7200000,{hour_ago}\n".encode()
+    assert nodes.json("import", "-", feed=aged) == {"written": 1, "skipped": 1, "expired": 1}
+    assert 3_000_000 < nodes.json("get", "aged/left")["ttl_ms"] <= 3_600_000
+    assert nodes.json("import", "-", "--keep-ttls", feed=aged) == {"written": 2, "skipped": 0}
+    assert all(json.loads(line)["exported_ms"] > hour_ago for line in nodes("export", "aged/").splitlines())
+    nodes("delete", "aged/over")
+    nodes("delete", "aged/left")
 
 
 def back_up_under_writes(nodes):

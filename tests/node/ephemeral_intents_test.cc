@@ -19,7 +19,8 @@ class EphemeralIntent : public testing::Test {
   void open(const partition::Descriptor& range, const std::vector<std::string>& parts = {}) {
     store_.reset();
     store_ = std::make_unique<node::Ephemeral>(
-        host_.host(), memory_, range, kCurrentSemanticLevel, /*losses=*/0, reader_of(parts),
+        host_.host(), memory_, range, kCurrentSemanticLevel, /*losses=*/0, /*downtime_ms=*/0,
+        reader_of(parts),
         [this] { return LogTime(static_cast<uint64_t>(host_.now().nanos() / 1'000'000) + 1); },
         [](const std::string&) {});
     while (!store_->load()) continue;

@@ -31,7 +31,7 @@ class EphemeralTest : public testing::Test {
   std::unique_ptr<Ephemeral> open(uint64_t losses = 0, const std::vector<std::string>& parts = {}) {
     auto store = std::make_unique<Ephemeral>(
         host_.host(), *memory_, partition::whole_space(), kCurrentSemanticLevel, losses,
-        node_test::reader_of(parts),
+        /*downtime_ms=*/0, node_test::reader_of(parts),
         [this] { return LogTime(static_cast<uint64_t>(host_.now().nanos() / 1'000'000) + 1); },
         [this](const std::string& lock) { ended_.push_back(lock); });
     for (load_steps_ = 1; !store->load();) ++load_steps_;
@@ -53,7 +53,8 @@ class EphemeralTest : public testing::Test {
   }
   bool lock(const std::string& name, uint64_t ttl_ms, std::string_view by = "me") {
     const std::string body = make_body([&](auto& builder) {
-      const auto owner = builder.CreateVector(reinterpret_cast<const uint8_t*>(by.data()), by.size());
+      const auto owner =
+          builder.CreateVector(reinterpret_cast<const uint8_t*>(by.data()), by.size());
       return locks::CreateAcquire(builder, owner, ttl_ms);
     });
     const auto answer = ask({.kind = partition::kLock,
@@ -219,7 +220,8 @@ TEST_F(EphemeralTest, CountsTheOlderRevisionsThatItStores) {
 
 TEST_F(EphemeralTest, SavesLargeValuesSoon) {
   // Only unsaved values stay in so small a pool.
-  const auto heads = std::make_shared<partition::HeadPool>(partition::HeadPool::Limits{.entries = 1});
+  const auto heads =
+      std::make_shared<partition::HeadPool>(partition::HeadPool::Limits{.entries = 1});
   memory_ = std::make_unique<EphemeralMemory>(size_t{64} << 20, heads);
   store_ = open();
   for (int i = 0; i < 100; ++i) {

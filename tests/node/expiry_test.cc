@@ -154,6 +154,38 @@ TEST_F(ExpiryTest, GetsPastLeasesThatHaveEnded) {
   EXPECT_FALSE(replica_.get("k").has_value());
 }
 
+TEST_F(ExpiryTest, DowntimeEndsKeysAndNoLease) {
+  const auto report = [&](int64_t wall_ms) {
+    const partition::ClockReport clocks{true, {{NodeId(1), wall_ms, wall_ms}}};
+    replica_.stage(
+        {.kind = partition::kExpire, .value = clocks.encode(), .body = partition::expiry_of({})},
+        LogTime(1000), kDowntimeLevel);
+  };
+  report(1'000'000);
+  partition::Command grant{.kind = partition::CommandKind(24),
+                           .operation = {.client = 7, .sequence = ++sequence_},
+                           .key = partition::lease_name(1)};
+  grant.body = make_body([&](auto& builder) { return leases::CreateGrant(builder, 5000); });
+  apply(grant, 1000);
+  put("short", 5000, 1000);
+  put("long", 61'000, 1000);
+  const Hash128 before = replica_.digest();
+  report(1'060'000 + partition::Downtime::kMarginMs);
+  EXPECT_NE(replica_.digest(), before);
+  replica_.write();
+  replica_.reopen();
+  expiry_.begin();
+  expire(2000);
+  EXPECT_FALSE(replica_.get("short").has_value());
+  EXPECT_TRUE(replica_.get("long").has_value());
+  expire(2001);
+  EXPECT_FALSE(replica_.get("long").has_value());
+  expire(6000);
+  EXPECT_TRUE(expiry_.take_ended().empty());
+  expire(6001);
+  EXPECT_EQ(expiry_.take_ended().size(), 1u);
+}
+
 TEST_F(ExpiryTest, FindsLaterDeadlinesWhenAllKnownOnesAreRenewed) {
   for (int i = 0; i < 1000; ++i) put("renewed" + std::to_string(i), 100, 1000);
   put("abandoned", 200, 1000);

@@ -243,7 +243,8 @@ class TxnNode final : private node::Partitions {
     if (its) return *its;
     its = std::make_unique<node::Ephemeral>(
         host_.host(), memory_, partition::whole_spaces(*map_.find(id)), kCurrentSemanticLevel,
-        /*losses=*/0, std::nullopt, [this] { return log_time(); }, [](const std::string&) {});
+        /*losses=*/0, /*downtime_ms=*/0, std::nullopt, [this] { return log_time(); },
+        [](const std::string&) {});
     CHECK(its->load());
     return *its;
   }

@@ -74,6 +74,14 @@ Result<> read_redis_fields(NamedFields& fields, const Json& object, KeyEntry& en
                        is_base64, entry);
 }
 
+Result<int64_t> read_export_time(std::string_view text) {
+  if (text.ends_with(".0")) text.remove_suffix(2);
+  int64_t ms = 0;
+  const auto [end, error] = std::from_chars(text.begin(), text.end(), ms);
+  if (text.empty() || (error == std::errc() && end == text.end() && ms >= 0)) return ms;
+  return bad_entry("'exported_ms' must be milliseconds since 1970, as digits only");
+}
+
 Result<KeyEntry> entry_of(NamedFields fields, const Json& object, bool for_keyspace) {
   KeyEntry entry;
   ASSIGN_OR_RETURN(entry.key, bytes_named(fields, "key"));
@@ -105,6 +113,7 @@ Result<KeyEntry> entry_of(NamedFields fields, const Json& object, bool for_keysp
       entry.ttl_ms > (for_keyspace ? uint64_t{keyspace::kSecondsMax} * 1000 : kEntryTtlMsMax))
     return bad_entry("'ttl_ms' is " + text::quoted(ttl.substr(0, 40)) +
                      "; write milliseconds as digits only, up to 100 years");
+  ASSIGN_OR_RETURN(entry.exported_ms, read_export_time(console::trimmed(fields["exported_ms"])));
   return entry;
 }
 
@@ -116,7 +125,7 @@ std::string known_name(std::string_view written, bool for_keyspace) {
   if (name == "ttlms") return "ttl_ms";
   if (name == "db" || name == "database") return "db";
   for (const char* known : {"key", "value", "key_base64", "value_base64", "ttl_ms", "encoding",
-                            "redis_db", "redis_type"})
+                            "exported_ms", "redis_db", "redis_type"})
     if (name == known) return name;
   // An import that ignored one of these would write keys that never expire.
   for (const char* expiry : {"_ttl", "_pttl", "_tll", "_expir", "_pexpir", "_time_to_live"})
@@ -289,26 +298,33 @@ std::string csv_cell(const std::string& text) {
 
 }  // namespace
 
-std::string csv_line(const KeyEntry& entry) {
-  const std::string ttl = entry.ttl_ms > 0 ? std::to_string(entry.ttl_ms) : "";
-  if (const auto [database, key] = partition::split_database(entry.key);
-      database != 0 || entry.has_parts()) {
-    std::string json = json_line(entry);
-    json.pop_back();
-    return fmt::format("{},{},,json\n", is_plain_cell(key) ? csv_cell(std::string(key)) : "",
-                       csv_cell(json));
-  }
-  if (is_plain_cell(entry.key) && is_plain_cell(entry.value) &&
-      !console::trimmed(entry.key).empty())
-    return fmt::format("{},{},{},\n", csv_cell(entry.key), csv_cell(entry.value), ttl);
-  return fmt::format("{},{},{},base64\n", text::to_base64(entry.key), text::to_base64(entry.value),
-                     ttl);
+bool subtract_age(KeyEntry& entry, int64_t now_ms) {
+  if (entry.exported_ms == 0 || entry.exported_ms >= now_ms) return true;
+  const auto age_ms = static_cast<uint64_t>(now_ms - entry.exported_ms);
+  if (entry.ttl_ms == 0) return true;
+  if (entry.ttl_ms <= age_ms) return false;
+  entry.ttl_ms -= age_ms;
+  entry.exported_ms = now_ms;
+  return true;
 }
 
-std::string marked_csv_line(const KeyEntry& entry) {
-  std::string line = csv_line(entry);
-  const bool is_marked = entry.is_of_redis && !line.ends_with(",json\n");
-  return line.insert(line.size() - 1, is_marked ? ",0" : ",");
+std::string csv_line(const KeyEntry& entry) {
+  const std::string exported = entry.exported_ms > 0 ? std::to_string(entry.exported_ms) : "";
+  const std::string ttl = entry.ttl_ms > 0 ? std::to_string(entry.ttl_ms) : "";
+  if (const auto [number, key] = partition::split_database(entry.key);
+      number != 0 || entry.has_parts()) {
+    std::string json = json_line(entry);
+    json.pop_back();
+    return fmt::format("{},{},,json,,\n", is_plain_cell(key) ? csv_cell(std::string(key)) : "",
+                       csv_cell(json));
+  }
+  const std::string_view database = entry.is_of_redis ? "0" : "";
+  if (is_plain_cell(entry.key) && is_plain_cell(entry.value) &&
+      !console::trimmed(entry.key).empty())
+    return fmt::format("{},{},{},,{},{}\n", csv_cell(entry.key), csv_cell(entry.value), ttl,
+                       exported, database);
+  return fmt::format("{},{},{},base64,{},{}\n", text::to_base64(entry.key),
+                     text::to_base64(entry.value), ttl, exported, database);
 }
 
 std::string json_line(const KeyEntry& entry) {
@@ -321,6 +337,7 @@ std::string json_line(const KeyEntry& entry) {
   else
     add_elements(out, entry);
   if (entry.ttl_ms > 0) out.number("ttl_ms", entry.ttl_ms);
+  if (entry.exported_ms > 0) out.number("exported_ms", entry.exported_ms);
   if (entry.lease != 0) out.text("lease", client::lease_name(entry.lease));
   return out.take() + "\n";
 }

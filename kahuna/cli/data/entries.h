@@ -16,9 +16,10 @@ namespace kahuna::cli {
 
 struct KeyEntry {
   std::string key, value;
-  uint64_t ttl_ms = 0;  // 0: the key does not expire
-  size_t line = 0;      // of the text that it was read from
-  int64_t lease = 0;    // in a keyspace
+  uint64_t ttl_ms = 0;      // 0: the key does not expire
+  int64_t exported_ms = 0;  // since 1970: when the key had that time left; 0: at the import
+  size_t line = 0;          // of the text that it was read from
+  int64_t lease = 0;        // in a keyspace
   // A collection of Redis has its elements in place of a value. `key` has the prefix of its database.
   collections::Type type = collections::Type::kString;
   std::vector<collections::Item> elements = {};
@@ -29,11 +30,10 @@ struct KeyEntry {
   bool has_parts() const { return stream || !elements.empty(); }
 };
 
-inline constexpr std::string_view kCsvHeader = "key,value,ttl_ms,encoding\n";
+inline constexpr std::string_view kCsvHeader = "key,value,ttl_ms,encoding,exported_ms,redis_db\n";
+// Subtracts the age of an export from the entry's time to live. False: that time is over.
+bool subtract_age(KeyEntry& entry, int64_t now_ms);
 std::string csv_line(const KeyEntry& entry);
-// Outside keyspaces, a further column marks the strings of Redis in database 0.
-inline constexpr std::string_view kMarkedCsvHeader = "key,value,ttl_ms,encoding,redis_db\n";
-std::string marked_csv_line(const KeyEntry& entry);
 std::string json_line(const KeyEntry& entry);
 
 // Reads either format from decoded text (text/encoding.h), a piece at a time. The keys are within the

@@ -83,7 +83,7 @@ class Export final : public Verb {
       RETURN_IF_ERROR(ask<client::Listing>(world, client, client::list, prefix_,
                                            client::ListOptions{.limit = kKeysAtOnce}));
     ASSIGN_OR_RETURN(Timestamp at, resolve(world, client, as_of_));
-    if (format_ == "csv") console::write(kMarkedCsvHeader);
+    if (format_ == "csv") console::write(kCsvHeader);
     Pager pager(world, client);
     leases_.emplace(client);
     const int databases =
@@ -149,8 +149,9 @@ class Export final : public Verb {
       }
       KeyEntry entry{.key = names[i], .ttl_ms = static_cast<uint64_t>(ttl_ms.value_or(0))};
       entry.is_of_redis = found[i]->is_of_redis;
+      if (ttl_ms) entry.exported_ms = now_ms;
       set_value(entry, std::move(whole));
-      text += format_ == "csv" ? marked_csv_line(entry) : json_line(entry);
+      text += format_ == "csv" ? csv_line(entry) : json_line(entry);
     }
     return rdb_ ? rdb_->take() : text;
   }

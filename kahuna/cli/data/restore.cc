@@ -21,6 +21,8 @@ class Founder : public Verb {
   void declare(Syntax& syntax) override {
     syntax.option("--reset-clock", target_.resets_clock,
                   "take a cluster's clock that is ahead back to this machine's");
+    syntax.option("--keep-ttls", target_.keeps_ttls,
+                  "give keys the time that they had left, so that none has expired meanwhile");
     target_.directory = environment("KAHUNA_DATA").value_or("");
     syntax.option("--data", target_.directory,
                   "an empty directory for the new node; several founders get one each inside it",
@@ -82,6 +84,7 @@ class Founder : public Verb {
     std::ranges::sort(founded.exhausted_sequences);
     Object out;
     out.text("cluster", std::to_string(founded.cluster.value())).number("records", founded.records);
+    out.number("expired_keys", founded.expired_keys);
     out.values("repeating_sequences", founded.repeating_sequences);
     out.values("exhausted_sequences", founded.exhausted_sequences);
     if (founded.replicas) out.number("replicas", *founded.replicas);
@@ -91,6 +94,12 @@ class Founder : public Verb {
   }
   void print_starts(const backup::Founded& founded) const {
     constexpr size_t kNamesShown = 50;
+    if (founded.expired_keys > 0)
+      console::print(
+          "{} keys have expired{}\n", founded.expired_keys,
+          target_.keeps_ttls
+              ? ""
+              : " meanwhile; to keep them, write the new cluster again with --keep-ttls");
     console::print(
         "fencing tokens and the revisions of etcd's keyspaces go on above those of the old "
         "cluster; "

@@ -20,6 +20,8 @@
 namespace kahuna::cli {
 namespace {
 
+constexpr const char* kKeepsNoTtls = "--keep-ttls is for JSON Lines and CSV";
+
 Result<> refuse_other_format(std::string_view bytes) {
   constexpr std::string_view kPacked = "compressed; unpack it first";
   for (const auto& [magic, what] : {std::pair<std::string_view, std::string_view>(
@@ -50,6 +52,8 @@ class Import final : public Verb {
     syntax.option("--nx", if_absent_, "leave keys that have a value as they are");
     syntax.option("--evict", evicts_, "import more into a cache than its quota holds");
     syntax.option("--dry-run", is_dry_, "write nothing, and print the entries as JSON Lines");
+    syntax.option("--keep-ttls", keeps_ttls_,
+                  "JSON Lines and CSV: do not subtract the export's age from the times to live");
     syntax.option("--persist-fields", persists_fields_,
                   "RDB: drop the expiries of single fields of hashes");
     syntax.option("--keyspace", keyspace_,
@@ -65,6 +69,8 @@ class Import final : public Verb {
     if ((replays || is_import_url(path_)) && (!keyspace_.empty() || evicts_ || persists_fields_))
       return fail(ErrorCode::kInvalid,
                   "this source takes no --keyspace, --evict or --persist-fields");
+    if ((replays || is_import_url(path_)) && keeps_ttls_)
+      return fail(ErrorCode::kInvalid, kKeepsNoTtls);
     if ((replays && if_absent_) || (server_.is_of_redis() && is_dry_))
       return fail(ErrorCode::kInvalid,
                   if_absent_ ? "Redis' commands need all its keys, so --nx needs an RDB file"
@@ -92,6 +98,7 @@ class Import final : public Verb {
   int import_file(World& world, const ConnectOptions& connect) {
     ImportFile file;
     Result<> opened = file.open(path_);
+    if (file.is_rdb() && keeps_ttls_) return failed({ErrorCode::kInvalid, kKeepsNoTtls}, connect);
     if (file.is_rdb() && keyspace_.empty())
       return import_rdb(world, connect, file, {if_absent_, is_dry_, persists_fields_, evicts_});
     if (file.is_rdb()) opened = fail(ErrorCode::kInvalid, "a keyspace holds no keys of Redis");
@@ -175,9 +182,18 @@ class Import final : public Verb {
     announce_to_audit_log(world, *client,
                           fmt::format("import {} keys of {}{}", count_, file.name(),
                                       keyspace_.empty() ? "" : " into the keyspace " + keyspace_));
-    uint64_t written = 0;
+    uint64_t written = 0, expired = 0;
     RETURN_IF_ERROR(read(file, [&](std::span<const KeyEntry> entries) -> Result<> {
       catch_up(world);
+      std::vector<KeyEntry> live;
+      if (!keeps_ttls_ && std::ranges::any_of(entries, &KeyEntry::exported_ms)) {
+        const int64_t now_ms = (world.host().clock->wall() - WallTime()).millis();
+        for (KeyEntry entry : entries)
+          if (subtract_age(entry, now_ms)) live.push_back(std::move(entry));
+        expired += entries.size() - live.size();
+        entries = live;
+        if (live.empty()) return {};
+      }
       ASSIGN_OR_RETURN(const size_t count,
                        keyspace_.empty()
                            ? write_entries(world, *client, entries, if_absent_)
@@ -186,10 +202,16 @@ class Import final : public Verb {
       written += count;
       return {};
     }));
+    Object out;
+    out.number("written", written).number("skipped", count_ - written);
+    if (expired > 0) out.number("expired", expired);
     if (connect.json)
-      print_json(Object().number("written", written).number("skipped", count_ - written));
+      print_json(out);
     else
       console::print("{} written, {} skipped\n", written, count_ - written);
+    if (expired > 0 && !connect.json)
+      console::print("{} of those have expired since the export; --keep-ttls writes them too\n",
+                     expired);
     return {};
   }
 
@@ -199,6 +221,7 @@ class Import final : public Verb {
   int64_t revision_ = 0;           // at which the file was exported
   uint64_t count_ = 0;             // of its entries
   bool if_absent_ = false, is_dry_ = false, persists_fields_ = false, evicts_ = false;
+  bool keeps_ttls_ = false;
 };
 
 }  // namespace

@@ -71,9 +71,9 @@ NodeLimits node_limits(const std::string& data, uint64_t memory_mib, size_t node
 
 // A loop has up to 20 threads. Its share of a smaller volume would not hold the events of a large write.
 size_t default_loops(const NodeLimits& limits) {
-  const auto loops = std::min<uint64_t>({limits.cores / 2, limits.memory_mib >> 10,
-                                         limits.volume_mib >> 10, limits.files / 256,
-                                         limits.threads / 64});
+  const auto loops =
+      std::min<uint64_t>({limits.cores / 2, limits.memory_mib >> 10, limits.volume_mib >> 10,
+                          limits.files / 256, limits.threads / 64});
   return std::clamp<uint64_t>(loops, 1, kLoopsMax);
 }
 

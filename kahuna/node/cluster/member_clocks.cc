@@ -6,15 +6,12 @@
 #include "runtime/probe.h"
 
 namespace kahuna::node {
-namespace {
 
 Duration clock_offset(WallTime wall, Time now) {
   // The bound lies in 2200, and keeps the differences of offsets from overflowing.
   constexpr int64_t kLatestNanos = Duration::seconds(7'258'118'400).nanos();
   return Duration::nanos(std::clamp<int64_t>(wall.nanos(), 0, kLatestNanos) - now.nanos());
 }
-
-}  // namespace
 
 void MemberClocks::observe(NodeId node, WallTime wall, Time now) {
   constexpr Duration kStepMin = Duration::millis(250);

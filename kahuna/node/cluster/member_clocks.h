@@ -18,6 +18,9 @@
 
 namespace kahuna::node {
 
+// A time of day minus the monotonic time.
+Duration clock_offset(WallTime wall, Time now);
+
 class MemberClocks {
  public:
   // `interval`: between two readings of a member.

@@ -84,13 +84,15 @@ bool is_taken_over(std::string_view row, const partition::Descriptor& range) {
 // --- beginning and end ---
 
 Ephemeral::Ephemeral(Host& host, EphemeralMemory& memory, const partition::Descriptor& descriptor,
-                     SemanticLevel level, uint64_t losses, std::optional<PartsReader> parts,
-                     std::function<LogTime()> log_time, std::function<void(std::string)> ended)
+                     SemanticLevel level, uint64_t losses, uint64_t downtime_ms,
+                     std::optional<PartsReader> parts, std::function<LogTime()> log_time,
+                     std::function<void(std::string)> ended)
     : host_(host),
       memory_(memory),
       descriptor_(descriptor),
       level_(level),
       losses_(losses),
+      downtime_ms_(downtime_ms),
       parts_(std::move(parts)),
       engine_(engine::make_volatile_engine(*host.scheduler)),
       forgotten_(host.random("ephemeral names").next()),
@@ -114,6 +116,8 @@ bool Ephemeral::load() {
   }
   uses_.attach();
   last_ = state_.applied().index;
+  state_.share_downtime(downtime_ms_);
+  expiry_.set_downtime(state_.downtime());
   expiry_.begin();
   observe({});  // counts the intents and the names, and writes the first state row
   arm();

@@ -35,11 +35,13 @@ namespace kahuna::node {
 
 class Ephemeral {
  public:
-  // `level` is the cluster's. `losses` counts the partition's earlier stores. `parts` are those of the former leader,
-  // and are joined. `log_time` is the leader's clock. `ended` gets the names of expired locks. All outlive it.
+  // `level` is the cluster's. `losses` counts the partition's earlier stores. The partition's `downtime_ms` does not
+  // change while the store lives. `parts` are those of the former leader, and are joined. `log_time` is the leader's
+  // clock. `ended` gets the names of expired locks. All outlive it.
   Ephemeral(Host& host, EphemeralMemory& memory, const partition::Descriptor& descriptor,
-            SemanticLevel level, uint64_t losses, std::optional<PartsReader> parts,
-            std::function<LogTime()> log_time, std::function<void(std::string)> ended);
+            SemanticLevel level, uint64_t losses, uint64_t downtime_ms,
+            std::optional<PartsReader> parts, std::function<LogTime()> log_time,
+            std::function<void(std::string)> ended);
   ~Ephemeral() { close(); }
   Ephemeral(const Ephemeral&) = delete;
 
@@ -84,7 +86,7 @@ class Ephemeral {
   EphemeralMemory& memory_;
   partition::Descriptor descriptor_;  // with the id of the partition that created the store
   SemanticLevel level_;               // the cluster's
-  const uint64_t losses_;
+  const uint64_t losses_, downtime_ms_;
   std::optional<PartsReader> parts_;  // until its rows are in the engine
   bool has_names_ = false;            // they had a table of forgotten names
   std::unique_ptr<engine::Engine> engine_;

@@ -29,8 +29,9 @@ void Expiry::add(Queue& queue, partition::Mortal mortal) {
 void Expiry::changed(Index entry, const partition::StateMachine::Changed& change) {
   if (is_named(entry) && partition::is_lock(change.position))
     ended_.push_back(partition::key_of(change.position));
-  if (change.alive && change.deadline > partition::kLeaseEnded)
-    live_from_ = std::min(live_from_, change.deadline);
+  const bool is_live = change.alive && change.deadline > partition::kLeaseEnded;
+  const bool is_urgent = is_live && partition::is_urgent_position(change.position);
+  if (is_live && !is_urgent) live_from_ = std::min(live_from_, change.deadline);
   if (change.before == change.deadline) return;
   if (change.was_alive && change.alive && partition::owner_bytes_of_page(change.position) > 0)
     ++postponed_trees_;
@@ -41,17 +42,25 @@ void Expiry::changed(Index entry, const partition::StateMachine::Changed& change
     held_.erase(former);
   }
   if (!change.deadline) return;
-  partition::Mortal mortal{change.deadline, std::string(change.position)};
-  if (change.alive && change.deadline > partition::kLeaseEnded &&
-      partition::is_lock_or_lease(change.position))
-    add(urgent_, mortal);
-  add(all_, std::move(mortal));
+  add(is_urgent ? urgent_ : all_, {change.deadline, std::string(change.position)});
+}
+
+LogTime Expiry::log_time_of(LogTime deadline) const {
+  if (!deadline || deadline == kAll) return deadline;
+  return LogTime(deadline.value() - std::min(deadline.value() - 1, downtime_ms_));
+}
+
+LogTime Expiry::next() const {
+  if (!named_.empty()) return {};
+  const LogTime keys = log_time_of(all_.next()), urgent = urgent_.next();
+  return keys && urgent ? std::min(keys, urgent) : std::max(keys, urgent);
 }
 
 std::optional<LogTime> Expiry::first_live_deadline() const {
   if (is_partial_) return LogTime();
-  const LogTime bound =
+  const LogTime keys =
       std::min(std::max(all_.bound(), live_from_), has_held() ? held_.begin()->deadline : kAll);
+  const LogTime bound = std::min(log_time_of(keys), urgent_.bound());
   return bound == kAll ? std::nullopt : std::optional(bound);
 }
 
@@ -89,6 +98,7 @@ Result<> Expiry::skip_tombstones(partition::StateMachine& state) {
 }
 
 Result<> Expiry::load(partition::StateMachine& state) {
+  set_downtime(state.downtime());
   RETURN_IF_ERROR(load(urgent_, partition::DeadlineSet::kUrgent, state));
   return load(all_, partition::DeadlineSet::kAll, state);
 }
@@ -110,20 +120,33 @@ void Expiry::update_useful_keys() {
   useful_keys_ = std::max(useful_keys_, 2 * (named_keys_ - postponed));
 }
 
+bool Expiry::defers_to_urgent(const partition::Mortal& mortal, LogTime now) {
+  if (mortal.deadline < now || !partition::is_urgent_position(mortal.position)) {
+    urgent_.order.erase(mortal);
+    return false;
+  }
+  if (urgent_.order.contains(mortal)) return true;
+  // It is a tombstone, which the command removes, or a record that the second index may lack.
+  add(urgent_, mortal);
+  return false;
+}
+
 partition::Command Expiry::name(LogTime now, Timestamp horizon, size_t keys_max,
                                 const IsHeld& is_held, const partition::RetentionRules* rules) {
   update_useful_keys();
   has_named_ = true;
   std::vector<std::string> positions;
   size_t bytes = 0;
-  const auto take_due = [&](Queue& queue, Queue& other, size_t most) {
+  const auto take_due = [&](Queue& queue, LogTime its_now, size_t most) {
     size_t taken = 0;
     for (; !queue.order.empty() && taken < most && bytes < kNamedBytesMax; ++taken) {
-      if (queue.next() >= now) break;
+      if (queue.next() >= its_now) break;
       auto first = queue.order.extract(queue.order.begin());
-      other.order.erase(first.value());
+      all_.order.erase(first.value());
+      if (defers_to_urgent(first.value(), now)) continue;
       if (is_held && held_.size() < kHeldMax &&
-          !partition::is_lock_or_lease(first.value().position) && is_held(first.value().position)) {
+          !partition::is_urgent_position(first.value().position) &&
+          is_held(first.value().position)) {
         held_.insert(std::move(first));
         continue;
       }
@@ -132,8 +155,9 @@ partition::Command Expiry::name(LogTime now, Timestamp horizon, size_t keys_max,
     }
     return taken;
   };
-  take_due(urgent_, all_, std::max(keys_max, kUrgentMin));
-  named_keys_ = take_due(all_, urgent_, std::min(keys_max, useful_keys_));
+  take_due(urgent_, now, kNamedMax);
+  named_keys_ =
+      take_due(all_, LogTime(now.value() + downtime_ms_), std::min(keys_max, useful_keys_));
   if (named_keys_ > 0 && named_keys_ == keys_max) SOMETIMES(many_keys_expire_at_once);
   // Deleted keys that a held snapshot has kept are behind all_.known.
   if (now.value() > began_.value() + kRescanMs) {

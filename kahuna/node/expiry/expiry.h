@@ -4,7 +4,9 @@
 // The leader lists due positions in a command, and the state machine validates each (partition/commands/expiry.cc): a
 // key that is listed too early stays. A missed deadline is found again within a day, or by the next leader.
 //
-// Locks and leases are also in a second queue, which goes first. So they end on time behind any number of due keys.
+// The first queue runs in key time. Locks, leases and the other records that keep log time (partition/format/downtime.h)
+// are in a second queue, which goes first. So they end on time behind any number of due keys. The index of the first
+// lists them too. All times of the interface are log times, unless a comment names key time.
 //
 // A due key that a transaction holds is set aside, and returns to the queue when the hold has ended.
 #pragma once
@@ -28,7 +30,6 @@ class Expiry {
  public:
   static constexpr size_t kNamedMax = 500, kNamedBytesMax = 64 * 1024;  // at a time
   static constexpr size_t kKnownMax = 256;
-  static constexpr size_t kUrgentMin = 64;    // a command has room for so many at any pace
   static constexpr size_t kHeldMax = 65'536;  // further held keys expire
   static constexpr size_t kReviewedMax = 512;
   static constexpr uint64_t kRescanMs = uint64_t{24} * 60 * 60 * 1000;
@@ -46,6 +47,7 @@ class Expiry {
     live_from_ = {};
   }
 
+  void set_downtime(const partition::Downtime& downtime) { downtime_ms_ = downtime.total_ms; }
   void changed(Index entry, const partition::StateMachine::Changed& change);
   // The names of expired leases, once in a term, and of expired locks.
   std::vector<std::string> take_ended() { return std::exchange(ended_, {}); }
@@ -56,12 +58,12 @@ class Expiry {
   bool is_partial() const { return is_partial_; }
 
   // The earliest deadline; 0: none, or an expiry command is not applied yet.
-  LogTime next() const { return named_.empty() ? all_.next() : LogTime(); }
+  LogTime next() const;
   LogTime next_urgent() const { return named_.empty() ? urgent_.next() : LogTime(); }
   // No deadline is earlier.
-  LogTime bound() const { return all_.bound(); }
+  LogTime bound() const { return std::min(log_time_of(all_.bound()), urgent_.bound()); }
   // False only if no record of the partition has a deadline.
-  bool has_deadlines() const { return is_partial_ || all_.bound() != kAll || has_held(); }
+  bool has_deadlines() const { return is_partial_ || bound() != kAll || has_held(); }
   // No live record has an earlier deadline; none: no live record has one. The bound may be that of
   // a tombstone until skip_tombstones() has read the records.
   std::optional<LogTime> first_live_deadline() const;
@@ -70,8 +72,8 @@ class Expiry {
   // False: every key with a deadline before `now` is removed, unless it had an intent then.
   bool may_have_due(LogTime now) const;
   bool has_named() const { return has_named_; }
-  // The positions with a deadline before `now`, but for those of unapplied commands. None: the cache
-  // does not have them all.
+  // The positions with a deadline before the key time `now`, but for those of unapplied commands. None:
+  // the cache does not have them all.
   std::optional<std::vector<partition::Mortal>> all_due(LogTime now) const;
 
   using IsHeld = std::function<bool(const std::string& position)>;
@@ -107,10 +109,15 @@ class Expiry {
   // A command removes only so many pages, and writes a new deadline for each further tree. So the
   // next one names at most twice the positions that the last one has finished.
   void update_useful_keys();
+  // When key time reaches that deadline.
+  LogTime log_time_of(LogTime deadline) const;
+  // Of a due position of the first queue. True: it is not due in log time, and the second queue has it.
+  bool defers_to_urgent(const partition::Mortal& mortal, LogTime now);
   void add(Queue& queue, partition::Mortal mortal);
   Result<> load(Queue& queue, partition::DeadlineSet set, partition::StateMachine& state);
 
   Queue all_, urgent_;
+  uint64_t downtime_ms_ = 0;
   std::set<partition::Mortal> held_;
   partition::Mortal next_review_;
   LogTime live_from_;  // all earlier deadlines are those of tombstones

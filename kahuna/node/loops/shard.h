@@ -171,6 +171,7 @@ class Shard final : public Partitions, public Groups::Hooks {
 
   // shard_expiry.cc. A result of true means that the read ends later.
   using DueKeys = std::vector<partition::Mortal>;
+  LogTime key_time_of(const ReadRequest& request) const;
   bool may_show_due_keys(const ReadRequest& request, const ReadAnswer& answer);
   bool expires_first(Token token, ReadRequest& request, const ReadAnswer& answer, DueKeys due);
   bool expires_before_count(Token token, ReadRequest& request);

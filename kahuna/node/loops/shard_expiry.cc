@@ -29,10 +29,14 @@ std::string expiry_of_keys(std::vector<partition::Mortal> keys) {
 
 }  // namespace
 
+LogTime Shard::key_time_of(const ReadRequest& request) const {
+  return groups_->state(request.partition)->key_time(request.query.now);
+}
+
 bool Shard::may_show_due_keys(const ReadRequest& request, const ReadAnswer& answer) {
   const partition::Query& query = request.query;
   if (request.partition == kMetaPartition || answer.blocked_read) return false;
-  if (answer.record) return partition::is_due(answer.record->fields, query.now);
+  if (answer.record) return partition::is_due(answer.record->fields, key_time_of(request));
   if (!answer.page.items.empty()) return true;
   // The search of these kinds reads the engine again.
   const bool is_searched = query.kind == partition::kListPart ||
@@ -45,7 +49,7 @@ bool Shard::expires_first(Token token, ReadRequest& request, const ReadAnswer& a
                           DueKeys due) {
   CHECK_EQ(request.query.at, kLatest);
   const bool is_first = !request.began;
-  if (is_first) request.began = request.query.now;
+  if (is_first) request.began = key_time_of(request);
   if (partition::begins_a_count(request.query))
     return is_first && expires_before_count(token, request);
   // Keys that keep falling due must not starve the read.

@@ -121,6 +121,9 @@ void Shard::on_read(Token token, Result<> granted) {
   if (!reader) return;
   ReadRequest& request = **reading_[static_cast<uint32_t>(token)];
   const partition::Kind& kind = partition::properties_of(request.query.kind);
+  if (granted && !request.is_local)
+    if (const Index entry = groups_->proposer().unapplied_downtime(request.partition))
+      return groups_->reads().repeat_after(request.partition, token, entry);
   if (granted && reader->admit) granted = reader->admit();
   if (granted && groups_->state(request.partition)->is_frozen() && !kind.serves_frozen)
     granted = fail(being_merged());
@@ -153,7 +156,7 @@ void Shard::on_read(Token token, Result<> granted) {
     may_be_due = request.script ? !due.empty() : may_show_due_keys(request, *answer);
     if (!may_be_due || request.script) return;
     due.clear();
-    if (auto found = partition::find_due(state, request.query, *answer, request.query.now, due);
+    if (auto found = partition::find_due(state, request.query, *answer, key_time_of(request), due);
         !found)
       answer = fail(std::move(found.error()));
   };

@@ -235,6 +235,11 @@ void Shards::set_level(SemanticLevel level) {
     to(loop).calls.push_back([level](Shard& shard) { shard.set_level(level); });
 }
 
+void Shards::set_clocks(const std::vector<WallOffset>& clocks) {
+  for (size_t loop = 0; loop < loops(); ++loop)
+    on_loop(loop, [clocks](Shard& shard) { shard.groups()->proposer().set_clocks(clocks); });
+}
+
 DiskHealth Shards::disk_health(NodeId node) const {
   return started_ ? near_->groups()->disk_policy().health_of(node) : DiskHealth();
 }

@@ -64,6 +64,7 @@ class Shards final : public MainLoop {
   // Groups::shapes() of every loop; `each` runs here, once for each loop.
   void collect_shapes(bool all, std::function<void(std::vector<Shape>)> each);
   void set_level(SemanticLevel level);
+  void set_clocks(const std::vector<WallOffset>& clocks);
   // No snapshot below it is read from now on.
   void set_horizon(Timestamp horizon);
   // Reconfigurer::find_without() of each loop; `each` runs here, unless the node ends first.

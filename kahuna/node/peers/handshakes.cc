@@ -158,6 +158,7 @@ Result<> PeerHandshakes::on_greeted(Dialer& dialer, const Hello& hello) {
   dialer.node = hello.node;
   dialer.level = hello.level;
   dialer.roster = hello.roster_revision;
+  parts_.health.bound_clock(hello.node, hello.wall, dialer.handshake_began());
   observe(hello);
   if (!dialer.for_requests()) parts_.copies.accept_boot(hello);
   parts_.addresses.note_address(hello, direct);

@@ -27,6 +27,8 @@ struct PeerOptions : ConnectionOptions {
   ClusterId cluster;
   size_t partitions = 16;  // user partitions of a cluster that this node helps to found
   size_t replicas = 0;     // ... and replicas of each; 0: one on every node
+  // The simulator clears it where most clocks may be wrong (partition/format/downtime.h).
+  bool counts_downtime = true;
   Duration sign_of_life_interval = Duration::seconds(2);  // nodes probe each other so often
   // The cluster's level waits for an operator's release (cluster/registry.h, Y4).
   bool holds_level = false;

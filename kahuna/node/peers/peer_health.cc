@@ -40,7 +40,24 @@ void PeerHealth::take_health(NodeId from, const wire::PeerBatch& batch) {
 
 void PeerHealth::observe_clock(NodeId node, WallTime wall) {
   clocks_.observe(node, wall, context_.host.clock->now());
+  bound_clock(node, wall, std::nullopt);
   update_wall();
+}
+
+void PeerHealth::bound_clock(NodeId node, WallTime wall, std::optional<Time> sent) {
+  if (!context_.options.counts_downtime) return;
+  readings_.push_back({node, wall, sent});
+  if (!readings_timer_.is_pending())
+    readings_timer_.start_after(Duration::nanos(1), [this] { publish_offsets(); });
+}
+
+void PeerHealth::publish_offsets() {
+  const Time now = context_.host.clock->now();
+  for (const auto& [node, wall, sent] : std::exchange(readings_, {}))
+    sent ? offsets_.observe_between(node, wall, *sent, now) : offsets_.observe(node, wall, now);
+  if (!context_.shards.started()) return;
+  if (const auto clocks = offsets_.take_changed(members_.present()))
+    context_.shards.set_clocks(*clocks);
 }
 
 WallTime PeerHealth::update_wall() {
@@ -48,6 +65,7 @@ WallTime PeerHealth::update_wall() {
   if (!context_.identity) return own;
   const Time now = context_.host.clock->now();
   clocks_.observe(context_.self(), own, now);
+  bound_clock(context_.self(), own, now);
   const auto version_ms =
       static_cast<int64_t>(txn::millis_of(context_.service.view().marks().version));
   const WallTime passed =

@@ -174,7 +174,7 @@ std::unique_ptr<Ephemeral> EphemeralStores::make_store(Group& group,
                                                        std::optional<PartsReader> parts) {
   return std::make_unique<Ephemeral>(
       host_, memory_, partition::whole_spaces(group.state.descriptor()), groups_.level_of(group),
-      group.state.ephemeral_losses(), std::move(parts),
+      group.state.ephemeral_losses(), group.state.downtime().total_ms, std::move(parts),
       [this, &group] { return groups_.log_time(group); },
       [this](const std::string& lock) { groups_.publish(LockExpired{lock, /*ephemeral=*/true}); });
 }

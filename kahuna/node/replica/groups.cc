@@ -307,6 +307,7 @@ void Groups::begin_term(Group& group) {
 }
 
 void Groups::lead(Group& group) {
+  proposer_.report_clocks_if_due(group);
   if (proposer_.has_timestamp(group)) proposer_.propose_held(group);
   maintenance_.arm_expiry(group);
   ephemeral_.take_over_if_logged(group);

@@ -24,7 +24,8 @@ void Groups::on_held_refused(Group& group, partition::CommandKind kind, const Er
 static bool is_expiry_of_a_key(const partition::StateMachine::Changed& change,
                                const partition::StateMachine& state) {
   return change.was_alive && change.revision == change.revision_before && change.before &&
-         change.before < state.log_time() && partition::is_user_key(change.position);
+         change.before < state.key_time(state.log_time()) &&
+         partition::is_user_key(change.position);
 }
 
 void Groups::on_applied(Group& group, const raft::Entry& entry, const partition::Reply& reply,

@@ -40,13 +40,12 @@ Result<> LeaderTransfer::transfer(PartitionId id, NodeId to, Token token) {
     return {};
   };
   if (!group->leads() || !group->leadership->ephemeral->store) return start();
-  ephemeral_.write_to_log(
-      *group,
-      [this, token, start](Result<> logged) {
-        if (logged) logged = start();
-        if (!logged) hooks_.on_transfer(token, std::move(logged));
-      },
-      {to, 1});
+  ephemeral_.write_to_log(*group,
+                          [this, token, start](Result<> logged) {
+                            if (logged) logged = start();
+                            if (!logged) hooks_.on_transfer(token, std::move(logged));
+                          },
+                          {to, 1});
   return {};
 }
 

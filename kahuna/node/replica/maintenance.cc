@@ -47,13 +47,14 @@ void Maintenance::reload_deadlines(Group& group) {
 
 void Maintenance::on_applied(Group& group, Index entry) {
   Expiry& expiry = own(group).expiry;
+  expiry.set_downtime(group.state.downtime());
   size_t added = 0;
   for (const auto& change : group.state.changed()) {
     expiry.changed(entry, change);
     added += change.deadline ? 1 : 0;
     if (!change.before || !change.was_alive) continue;
     on_timestamp(change.version);
-    if (change.before < group.state.log_time())
+    if (change.before < group.state.key_time(group.state.log_time()))
       own(group).last_due_write = std::max(own(group).last_due_write, change.version);
   }
   if (added > 0 && !expiry.is_named(entry)) {
@@ -101,7 +102,7 @@ Timestamp Maintenance::due_mark(PartitionId id, LogTime deadline) {
   constexpr Timestamp kUnknown{1};
   Group& group = *groups_.find(id);
   if (!group.leads()) return kUnknown;
-  const LogTime now = groups_.log_time(group);
+  const LogTime now = group.state.key_time(groups_.log_time(group));
   CHECK_LT(deadline, now);
   const auto since_ms = static_cast<uint64_t>((host_.clock->now() - own(group).loaded_at).millis());
   const uint64_t late_ms = now.value() - deadline.value();
@@ -115,7 +116,8 @@ bool Maintenance::is_scheduled(PartitionId id, LogTime deadline) {
   Group& group = *groups_.find(id);
   if (!group.leads()) return false;
   const std::optional<LogTime> first = own(group).expiry.first_live_deadline();
-  return first && *first <= deadline;
+  // A deadline before the first log time counts as that one.
+  return first && (first->value() <= 1 || group.state.key_time(*first) <= deadline);
 }
 
 std::optional<std::vector<partition::Mortal>> Maintenance::all_due_keys(PartitionId id,

@@ -41,6 +41,7 @@ class Maintenance {
   void expire(Group& group);
 
   // --- for reads that meet due keys (../expiry/README.md) ---
+  // Their deadlines, and `now`, are in key time.
   // The timestamp was issued by now.
   void on_timestamp(Timestamp timestamp) {
     if (!history_.knows(timestamp)) history_.add(timestamp, host_.clock->now());

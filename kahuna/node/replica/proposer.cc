@@ -81,6 +81,8 @@ Result<Index> Proposer::append(Group& group, partition::Command& command, Token 
   Proposals& its = own(group);
   const SemanticLevel level = groups_.level_of(group);
   if (level > kFirstSemanticLevel) CHECK(its.has_timestamp);  // G7
+  if (its.reported_clocks != clocks_number_)
+    RETURN_IF_ERROR(report_clocks(group, is_urgent(group, command)));
   observe({.version = command.heard});
   const LogTime stamp = groups_.log_time(group);
   ASSIGN_OR_RETURN(
@@ -105,13 +107,16 @@ bool Proposer::is_last_in_log(PartitionId id, Token token) {
   return group.leads() && !own(group).writes.empty() && own(group).writes.back().token == token;
 }
 
+bool Proposer::can_stamp(const Group& group) const {
+  return !groups_.stopped() && !disk_.is_full(DiskWatch::Part::kJournal) &&
+         group.log->refused.empty();
+}
+
 bool Proposer::stamp(Group& group) {
   const LogTime now = groups_.log_time(group);
   if (now == own(group).last_stamp) return true;
   const partition::Command nothing{.kind = partition::kExpire, .body = partition::expiry_of({})};
-  const bool can_write =
-      !groups_.stopped() && !disk_.is_full(DiskWatch::Part::kJournal) && group.log->refused.empty();
-  if (!can_write ||
+  if (!can_stamp(group) ||
       !group.replica.propose(host_.clock->now(), raft::EntryKind::kCommand,
                              partition::encode(nothing, now), groups_.level_of(group))) {
     SOMETIMES(stamp_refused);

@@ -6,6 +6,7 @@
 
 #include <vector>
 
+#include "kahuna/node/api/wall_offset.h"
 #include "kahuna/node/expiry/expiry_pace.h"
 #include "kahuna/node/replica/disk/disk_watch.h"
 #include "kahuna/node/replica/state/group_table.h"
@@ -45,6 +46,16 @@ class Proposer {
   bool is_last_in_log(PartitionId id, Token token);
   // Proposes an entry with only the log time. False: the log has refused it.
   bool stamp(Group& group);
+  // --- downtime (partition/format/downtime.h) ---
+  void set_clocks(std::vector<WallOffset> clocks);
+  // Proposes a report of the members' clocks, if the term owes one and they can measure a gap.
+  void report_clocks_if_due(Group& group) {
+    if (own(group).reported_clocks != clocks_number_ && can_measure_ && can_stamp(group))
+      (void)report_clocks(group, /*is_urgent=*/false);
+  }
+  // A read waits for this entry, or it would show keys that have ended in the downtime. 0: none.
+  Index unapplied_downtime(PartitionId id) const;
+
   // Follows each entry that is applied in the term. The reply waits for release_replies().
   void complete(Group& group, const raft::Entry& entry, const partition::Reply& reply);
   void release_replies();
@@ -90,6 +101,8 @@ class Proposer {
 
  private:
   Result<Index> append(Group& group, partition::Command& command, Token token);
+  bool can_stamp(const Group& group) const;
+  Result<> report_clocks(Group& group, bool is_urgent);
   Result<Index> append_at(Timestamp version, const UniqueVersions::Keys& keys, Group& group,
                           partition::Command& command, Token token);
   bool has_unique_versions(const Group& group) const;
@@ -117,6 +130,9 @@ class Proposer {
   Listener& listener_;
   std::vector<std::pair<Token, partition::Reply>> replies_;
   HighWaterMarks high_water_;
+  std::vector<WallOffset> clocks_;
+  uint64_t clocks_number_ = 0;                   // counts the calls of set_clocks()
+  bool can_measure_ = false;                     // DWN2
   size_t held_bytes_ = 0;                        // of all waiting commands
   uint64_t requests_ = 0, request_of_turn_ = 0;  // numbers of timestamp requests; 0: none
   std::vector<Group*> uncertified_;  // groups with versions for which no timestamp is requested yet

@@ -106,6 +106,7 @@ void Dialer::begin(std::unique_ptr<Stream> stream, codec::FrameKind kind,
                    const std::string& payload) {
   connection_ = std::make_unique<codec::FrameConnection>(*host_.scheduler, std::move(stream), *this,
                                                          codec::FrameConnection::Options{});
+  handshake_began_ = host_.clock->now();
   (void)connection_->send(kind, as_bytes(payload));
   timer_.start_after(kGreetTimeout, [this] {
     SOMETIMES(peer_never_greeted);

@@ -71,6 +71,8 @@ class Dialer final : public codec::FrameConnection::Owner {
   const std::string& trouble() const { return trouble_; }
   // Of pings: about one a second while the connection is in use.
   const Latencies& round_trips() const { return round_trips_; }
+  // When it began its last handshake.
+  Time handshake_began() const { return handshake_began_; }
   bool for_requests() const { return bound_.has_value(); }
   // kUnavailable when not up, kOverloaded when too much is unsent.
   Result<> send(codec::FrameKind kind, ByteView payload);
@@ -116,7 +118,7 @@ class Dialer final : public codec::FrameConnection::Owner {
   codec::Liveness liveness_;  // while up
   Latencies round_trips_;
   bool up_ = false;
-  Time down_since_;
+  Time down_since_, handshake_began_;
   std::string relay_;
   bool awaits_relay_ = false;          // the relay has not answered yet
   size_t relay_attempts_ = 0;          // relays take turns

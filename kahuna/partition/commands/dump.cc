@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "kahuna/partition/format/lease.h"
+#include "kahuna/partition/format/lock.h"
 #include "kahuna/partition/state/kept_history.h"
 #include "kahuna/partition/state/state.h"
 #include "runtime/probe.h"
@@ -33,25 +35,33 @@ PositionRange dumped_range(const Descriptor& descriptor, const DumpRequest& requ
 
 class DumpedRows {
  public:
+  explicit DumpedRows(const Downtime& downtime) : downtime_(downtime) {}
   void add(std::string_view position, const Head& head) {
     make_record_row(position, head.version, Index(), 0, row_);
-    make_record_value(
-        {!head.alive, head.revision, head.version, head.fields, head.created, head.value},
-        kSplitMergeLevel, value_);
+    RecordRow record{!head.alive, head.revision, head.version,
+                     head.fields, head.created,  head.value};
+    std::string lock;
+    if (keeps_log_time(head.fields) && head.fields.deadline > kLeaseEnded) {  // DMP4
+      const auto convert = [this](LogTime deadline) { return downtime_.key_time(deadline); };
+      record.fields.deadline = convert(head.fields.deadline);
+      if (is_lock(position)) record.value = lock = with_deadlines(head.value, convert);
+    }
+    make_record_value(record, kSplitMergeLevel, value_);
     batch_.put(row_, value_);
   }
   std::string_view bytes() const { return batch_.bytes(); }
 
  private:
+  const Downtime& downtime_;
   engine::WriteBatch batch_;
   std::string row_, value_;
 };
 
 // Adds the earlier versions to a page of changes. The page may end sooner then, even inside a position.
-Result<> add_history(DumpPage& page, const DumpRequest& request,
+Result<> add_history(DumpPage& page, const DumpRequest& request, const Downtime& downtime,
                      const std::function<Result<Head>(const std::string&, Timestamp)>& head_at) {
   ASSIGN_OR_RETURN(const DumpPage::Records newest, page.records());
-  DumpedRows rows;
+  DumpedRows rows(downtime);
   for (const auto& [view, record] : newest) {
     const std::string position(view);
     Timestamp below =
@@ -83,7 +93,8 @@ Result<> add_history(DumpPage& page, const DumpRequest& request,
 Result<> hide_values(DumpPage& page, const DumpRequest& request, const ReadableHistory& past,
                      Timestamp at) {
   ASSIGN_OR_RETURN(const DumpPage::Records records, page.records());
-  DumpedRows rows;
+  const Downtime none;  // the page is in key time already
+  DumpedRows rows(none);
   for (const auto& [position, record] : records) {
     Head head = head_of(record);
     ASSIGN_OR_RETURN(const bool is_shown,
@@ -196,12 +207,12 @@ Result<DumpPage> dump_page(StateMachine& machine, const DumpRequest& request, Ti
                 .next = state.descriptor.end,
                 .is_whole = !request.since || state.purged > request.since ||
                             (!request.history && FAULT_POINT(backup_page_is_whole)),
-                .log_time = state.log_time,
+                .log_time = machine.key_time(state.log_time),
                 .first_token = state.first_token,
                 .ephemeral_begins = state.ephemeral_begins,
                 .partition = state.descriptor.id};
   if (page.partition == PartitionId(0)) RETURN_IF_ERROR(add_settings(machine, page));
-  DumpedRows rows;
+  DumpedRows rows(state.downtime);
   const auto take = [&](std::string_view position, const Head& head) {
     if (page.partition == PartitionId(0)) {
       if (const std::string key = key_of(position);
@@ -228,9 +239,10 @@ Result<DumpPage> dump_page(StateMachine& machine, const DumpRequest& request, Ti
     RETURN_IF_ERROR(hide_values(page, request, past, at));
   if (!request.history || page.is_whole) return page;
   page.has_history = true;
-  RETURN_IF_ERROR(add_history(page, request, [&](const std::string& position, Timestamp then) {
+  const auto head_at = [&](const std::string& position, Timestamp then) {
     return state.head_or_gap_at(position, then);
-  }));
+  };
+  RETURN_IF_ERROR(add_history(page, request, state.downtime, head_at));
   // After the rows, since another loop may have dropped versions meanwhile.
   page.has_history &= std::max(state.horizon, state.engine.kept().horizon) <= request.since;
   return page;
@@ -256,7 +268,7 @@ Result<Answer> read_dump(StateMachine& state, const Query& query) {
     if (!founding) return fail(ErrorCode::kUnavailable, "the cluster is still being founded");
     page.cluster = ClusterId((*founding)->cluster());
   }
-  page.log_time = std::max(page.log_time, query.now);
+  page.log_time = std::max(page.log_time, state.key_time(query.now));
   answer.body = encode_dump_page(page);
   return answer;
 }

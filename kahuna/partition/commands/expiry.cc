@@ -1,4 +1,4 @@
-// Expiry of keys, in log time (partition/format/log_time.h). The leader proposes the expired keys, and
+// Expiry of keys, in key time (partition/format/downtime.h). The leader proposes the expired keys, and
 // apply checks each again. So no replica removes a key early, or one that was rewritten meanwhile.
 #include <algorithm>
 
@@ -106,7 +106,7 @@ Result<Reply> apply_expire(const CommandView& command, Change& change) {
       continue;
     }
     const LogTime deadline = found->fields.deadline;
-    const bool over = deadline && change.log_time() > deadline;
+    const bool over = change.is_over(found->fields);
     if (!over) {
       SOMETIMES(key_rewritten_before_it_expired);
       continue;

@@ -21,7 +21,8 @@ Result<std::optional<Answer>> read_key_of_group(StateMachine& state, const Query
   // The query is repeated after the fetches of all its keys.
   if (!answer && engine::CachedReads::has_missed()) return std::nullopt;
   if (!answer) return fail(std::move(answer.error()));
-  if (answer->blocked_read || (answer->record && is_due(answer->record->fields, one.now)))
+  if (answer->blocked_read ||
+      (answer->record && is_due(answer->record->fields, state.key_time(one.now))))
     return std::nullopt;
   return *std::move(answer);
 }

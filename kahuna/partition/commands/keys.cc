@@ -79,7 +79,7 @@ std::string details_of(const Record& record, const StateMachine& state, const Qu
   using Field = keys::Details;
   thread_local TableWriter writer;
   TableWriter::Table table = writer.table(writer.begin());
-  table.add(Field::VT_TTL_MS, time_left(fields.deadline, query.now));
+  table.add(Field::VT_TTL_MS, time_left(fields.deadline, state.key_time(query.now)));
   table.add(Field::VT_LEASE, fields.lease);
   table.add(Field::VT_CREATED_VERSION, query.shown(record.created.version).value());
   table.add(Field::VT_CREATED_REVISION, record.created.revision.value());
@@ -91,9 +91,7 @@ std::string details_of(const Record& record, const StateMachine& state, const Qu
 
 Result<const Head*> current_record(Change& change) {
   ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
-  const LogTime deadline = found->fields.deadline;
-  if (!found->alive || !deadline || change.log_time() <= deadline ||
-      change.level() < kDatabasesLevel)
+  if (!found->alive || !change.is_over(found->fields) || change.level() < kDatabasesLevel)
     return found;
   SOMETIMES(write_expires_its_key);
   change.remove(change.position(), *found, /*expired=*/true);
@@ -119,7 +117,7 @@ uint8_t type_written(bool flushable, const Change& change) {
 
 uint8_t type_written(bool flushable, const Head& found, const Change& change) {
   if (found.alive && flushable != (found.fields.type == kFlushableType) &&
-      change.level() >= kCreatorMarkLevel && !is_due(found.fields, change.log_time()))
+      change.level() >= kCreatorMarkLevel && !is_due(found.fields, change.key_time()))
     flushable = !flushable;
   return flushable ? type_written(flushable, change) : 0;
 }
@@ -199,7 +197,7 @@ Result<Answer> read_bucket(StateMachine& state, const Query& query) {
       state.scan(
           {.bucket = query.key, .cursor = query.cursor, .limit = limit_of(query), .at = query.at}));
   for (ScanItem& item : answer.page.items)
-    item.ttl_ms = time_left(item.record.fields.deadline, query.now);
+    item.ttl_ms = time_left(item.record.fields.deadline, state.key_time(query.now));
   return answer;
 }
 

@@ -114,7 +114,7 @@ class ChangingRecords final : public PlacedRecords<keyspace::MutableRecords> {
   }
   void bury(std::string_view at, Revision revision, Fields former) {
     change_.change_fields(at, {.revision = revision, .fields = former},
-                          {LogTime(now().value() + kKeyspaceTombstoneMs)});
+                          {LogTime(change_.key_time().value() + kKeyspaceTombstoneMs)});
   }
 
   Change& change_;

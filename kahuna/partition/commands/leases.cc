@@ -110,7 +110,7 @@ Result<Reply> apply_grant(const CommandView& command, Change& change) {
   const uint64_t ttl_ms = (*Body<leases::Grant>::read(command.body))->ttl_ms();
   if (ttl_ms == 0) return unfit("a lease is granted for some time");
   change.put_copy(position, *found, bytes_of(Lease{.ttl_ms = ttl_ms}),
-                  fields_of(deadline_of(ttl_ms, change)));
+                  fields_of(log_deadline_of(ttl_ms, change)));
   return granted(ttl_ms, change);
 }
 
@@ -120,7 +120,7 @@ Result<Reply> apply_renew(const CommandView& command, Change& change) {
   Lease lease = read<Lease>(found->value);
   if (const uint64_t ttl_ms = (*Body<leases::Grant>::read(command.body))->ttl_ms(); ttl_ms > 0)
     lease.ttl_ms = ttl_ms;
-  const LogTime deadline = deadline_of(lease.ttl_ms, change);
+  const LogTime deadline = log_deadline_of(lease.ttl_ms, change);
   change.put_copy(lease_position(command.key), *found, bytes_of(lease), fields_of(deadline));
   return granted(lease.ttl_ms, change);
 }

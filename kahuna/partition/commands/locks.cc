@@ -174,7 +174,7 @@ Result<Reply> apply_lock(const CommandView& command, Change& change) {
   ASSIGN_OR_RETURN(std::vector<Holder> holders, holders_of(*found, change));
   if (const auto own = find_owner(holders, view_of(wanted.owner())); own != holders.end()) {
     if (!own->shared || wanted.shared()) {
-      own->deadline = std::max(own->deadline, deadline_of(wanted.ttl_ms(), change));
+      own->deadline = std::max(own->deadline, log_deadline_of(wanted.ttl_ms(), change));
       Reply reply = granted(*own, change);
       write(change, change.position(), *found, found->revision, holders);
       return reply;
@@ -199,7 +199,7 @@ Result<Reply> apply_lock(const CommandView& command, Change& change) {
                      .about = std::string(view_of(wanted.about())),
                      .token = token,
                      .shared = wanted.shared(),
-                     .deadline = deadline_of(wanted.ttl_ms(), change)});
+                     .deadline = log_deadline_of(wanted.ttl_ms(), change)});
   Reply reply = granted(holders.back(), change);
   write(change, change.position(), *found, token, holders);
   return reply;
@@ -225,7 +225,7 @@ Result<Reply> apply_lock_renew(const CommandView& command, Change& change) {
     return Reply{.outcome = holders.empty() ? Outcome::kNotFound : Outcome::kNotSet,
                  .revision = found->revision,
                  .version = found->version};
-  own->deadline = deadline_of((*body)->ttl_ms(), change);
+  own->deadline = log_deadline_of((*body)->ttl_ms(), change);
   Reply reply = granted(*own, change);
   write(change, change.position(), *found, found->revision, holders);
   return reply;

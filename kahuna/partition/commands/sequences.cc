@@ -219,7 +219,7 @@ Result<Reply> apply_sequence_next(const CommandView& command, Change& change) {
   if (!kept_at.empty()) {
     ASSIGN_OR_RETURN(const Head* known, change.newest(kept_at));
     change.put_copy(kept_at, *known, kept_values(*values, sequence.created.revision),
-                    {.deadline = deadline_of(kIdempotencyMs, change), .type = kSequenceType});
+                    {.deadline = log_deadline_of(kIdempotencyMs, change), .type = kSequenceType});
   }
   return done_with(revision, change, body);
 }

@@ -207,7 +207,8 @@ Result<Answer> read_single_partition(StateMachine& state, const Query& query) {
   if (const Fields& fields = answer.record->fields; fields != Fields()) {
     answer.body = make_body([&](auto& builder) {
       return txn::CreateChecked(
-          builder, true, time_left(fields.deadline, query.now), 0, fields.type == kFlushableType,
+          builder, true, time_left(fields.deadline, state.key_time(query.now)), 0,
+          fields.type == kFlushableType,
           fields.deadline ? state.identity(query.key, *answer.record) : 0, 0, 0, fields.lease);
     });
   }

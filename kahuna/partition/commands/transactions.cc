@@ -210,7 +210,7 @@ Result<std::vector<StepResult>> carry_out(const List<txn::Step>* steps, Change& 
     const auto what = Step::What(step->what());
     if (what == Step::What::kGet) {
       ASSIGN_OR_RETURN(const Head* found, change.newest(position));
-      results.push_back(result_of(*found, time_left(found->fields.deadline, change.log_time()),
+      results.push_back(result_of(*found, time_left(found->fields.deadline, change.key_time()),
                                   written.contains(position)));
       for (Timestamp* version : {&results.back().version, &results.back().created.version})
         *version = change.shown(*version);
@@ -322,7 +322,7 @@ Result<bool> needs_expiry(const txn::Transaction& transaction, Change& change) {
   const auto is_usable = [&](std::string_view position) {
     auto head = change.newest(position);
     if (!head) found = fail(std::move(head.error()));
-    if (head) found = (*head)->alive && is_due((*head)->fields, change.log_time());
+    if (head) found = (*head)->alive && is_due((*head)->fields, change.key_time());
     return found && !*found;
   };
   if (transaction.conditions() || transaction.then() || transaction.otherwise()) {
@@ -435,7 +435,7 @@ Result<> resolve(Change& change, const std::string& position, const OperationId&
   }
   // An expiry skips a key with an intent, and a commit may keep the deadline.
   ASSIGN_OR_RETURN(const Head* found, change.newest(position));
-  if (!commit || found->fields.deadline < change.log_time())
+  if (!commit || found->fields.deadline < change.key_time())
     change.reschedule_expiry(position, *found);
   return {};
 }

@@ -323,8 +323,8 @@ Result<Answer> read_usage(StateMachine& machine, const Query& query) {
   const LogTime now = std::max(query.now, state.log_time);
   UsagePage page;
   if (usage->what == UsageQuery::What::kPrefixes) {
-    const Caches::Partition partition{state.engine, state.heads, descriptor, state.transactions,
-                                      now};
+    const Caches::Partition partition{state.engine,       state.heads, descriptor,
+                                      state.transactions, now,         machine.key_time(now)};
     ASSIGN_OR_RETURN(page, measure_prefixes(state.prefix_sizes, partition, *usage));
   } else {
     const KeptHistory history(state.engine, state.heads, state.limits, usage->caches.now_ms);

@@ -86,7 +86,7 @@ Result<Answer> read_range(StateMachine& state, const Query& query) {
                                             .end = view_of((*body)->end())}));
   const bool has_identities = (*body)->in_transaction() && state.level() >= kIdentityLevel;
   for (ScanItem& item : answer.page.items) {
-    item.ttl_ms = time_left(item.record.fields.deadline, query.now);
+    item.ttl_ms = time_left(item.record.fields.deadline, state.key_time(query.now));
     if (has_identities) item.identity = state.identity(item.key, item.record);
   }
   answer.body =
@@ -145,7 +145,8 @@ Result<Answer> read_listing(StateMachine& state, const Query& query) {
   if (!body) return unreadable_body();
   if (view_of((*body)->prefix()) == kHolds) return list_holds(state);
   if ((*body)->counts()) {
-    if (view_of((*body)->prefix()).empty()) return count_keys(state, query.at, query.now);
+    if (view_of((*body)->prefix()).empty())
+      return count_keys(state, query.at, state.key_time(query.now));
     return fail(ErrorCode::kInvalid,
                 "only all keys are counted; list the prefix, or scan its bucket");
   }

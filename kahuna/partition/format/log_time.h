@@ -9,8 +9,7 @@
 //      passed when log time is *greater*, never when it is equal, and then it was not too early
 //      (I14);
 //   L3 while nobody leads, or a leader's clock stands still, log time stands still; wall clocks do
-//   not
-//      matter;
+//      not matter. Keys count that time too (downtime.h);
 //   L4 while a live record has a deadline, the leader proposes a stamp within unstamped_ms_max() of
 //      the last one. So a crash of the leader loses at most that much log time;
 //   L5 a leader with deadlines proposes a stamp before it hands over or stops.

@@ -8,7 +8,7 @@
 namespace kahuna::partition {
 
 struct Fields {
-  LogTime deadline;    // it expires when log time is greater; 0: never
+  LogTime deadline;    // it expires when its clock (downtime.h) is greater; 0: never
   uint64_t lease = 0;  // it is deleted when that lease ends; 0: none
   uint8_t type = 0;    // 0: bytes
   friend bool operator==(const Fields&, const Fields&) = default;

@@ -16,7 +16,7 @@ namespace {
 using engine::RowKind;
 
 constexpr char kFormat = 1, kRecordFormat = 2, kOperationsFormat = 2, kStateFormat = 3, kVacantFormat = 2;
-constexpr char kAgesFormat = 4;  // of the state
+constexpr char kAgesFormat = 4, kDowntimeFormat = 5;  // of the state
 constexpr size_t kIdBytes = 8 + 8, kAgeBytes = 8 + 8;
 // Of records.
 constexpr char kTombstoneFlag = 1, kDeadlineFlag = 2, kLeaseFlag = 4, kTypeFlag = 8,
@@ -25,9 +25,9 @@ constexpr size_t kRecordValueHeader = 1 + 1 + 8;
 constexpr size_t kOperationsRow = 1 + 8 + 8;
 // Up to and with the outcome, in formats 1 and 2.
 constexpr size_t kOperationBytes = 8 + 8 + 8 + 8 + 8 + 1, kOperationBytes2 = kOperationBytes + 8;
-// Of the state's formats 1 to 4.
+// Of the state's formats 1 to 5.
 constexpr uint64_t kLeftBit = uint64_t{1} << 63;
-constexpr std::array<size_t, 4> kStateValue{1 + 2 * 8, 1 + 3 * 8, 1 + 5 * 8, 1 + 5 * 8};
+constexpr std::array<size_t, 5> kStateValue{1 + 2 * 8, 1 + 3 * 8, 1 + 5 * 8, 1 + 5 * 8, 1 + 5 * 8};
 constexpr size_t kInstallValueHeader = 1 + 4 * 8;
 constexpr size_t kDescriptorValueHeader = 1 + 2 * 8;
 static_assert(engine::kVersionSuffixBytes == sizeof(uint64_t) * 2 + sizeof(uint32_t));
@@ -253,6 +253,10 @@ void make_state_value(const StateRow& state, std::string& value) {
   append_little(value, static_cast<uint64_t>(state.first_token.value()));
   append_little(value, state.ephemeral_begins | (state.ephemeral_left ? kLeftBit : 0));
   append_little(value, state.purged.value());
+  if (state.level >= kDowntimeLevel && !state.downtime.empty()) {
+    value[0] = kDowntimeFormat;
+    state.downtime.append_to(value);
+  }
   for (const ReplyAges::Step& step : state.ages.steps)
     append_all(value, step.first.value(), step.deadline.value());
 }
@@ -396,7 +400,8 @@ std::optional<Watermark> read_operations_row(std::string_view row, std::string_v
 bool is_newer_state_value(std::string_view value, SemanticLevel known) {
   const int format = known <= kFirstSemanticLevel ? kStateFormat - 1
                      : known < kKeptRepliesLevel  ? kStateFormat
-                                                  : kAgesFormat;
+                     : known < kDowntimeLevel     ? kAgesFormat
+                                                  : kDowntimeFormat;
   return !value.empty() && uint8_t(value[0]) > format;
 }
 
@@ -405,11 +410,15 @@ std::optional<StateRow> read_state_value(std::string_view value) {
   if (format < 1 || format > kStateValue.size()) return std::nullopt;
   const size_t least = kStateValue[format - 1];
   ReplyAges ages;
-  if (format == kAgesFormat) {
+  std::optional<Downtime> downtime = Downtime();
+  if (format >= kAgesFormat) {
     const size_t fixed = least + 24;
-    if (value.size() < fixed || (value.size() - fixed) % kAgeBytes != 0) return std::nullopt;
-    for (size_t at = fixed; at < value.size(); at += kAgeBytes)
-      ages.steps.push_back({Watermark(read_little(value, at)), LogTime(read_little(value, at + 8))});
+    if (value.size() < fixed) return std::nullopt;
+    std::string_view rest = value.substr(fixed);
+    if (format == kDowntimeFormat) downtime = Downtime::take_from(rest);
+    if (!downtime || rest.size() % kAgeBytes != 0) return std::nullopt;
+    for (size_t at = 0; at < rest.size(); at += kAgeBytes)
+      ages.steps.push_back({Watermark(read_little(rest, at)), LogTime(read_little(rest, at + 8))});
     value = value.substr(0, fixed);
   }
   const bool has_purged = format >= 3 && value.size() == least + 24;
@@ -417,6 +426,7 @@ std::optional<StateRow> read_state_value(std::string_view value) {
   if (value.size() != least && !has_more) return std::nullopt;
   StateRow state{.last = Watermark(read_little(value, 1)), .floor = Watermark(read_little(value, 9))};
   state.ages = std::move(ages);
+  state.downtime = *std::move(downtime);
   if (format >= 2) state.log_time = LogTime(read_little(value, 17));
   state.version = Timestamp(state.last.value());  // which were the versions
   if (format >= 3) {

@@ -30,7 +30,8 @@
 //              -> format u8 (3) · last stamp u64 · floor u64 · log time u64 · level u64 · last version
 //                 u64 · first token u64 of locks · ephemeral halves begun u64, whose highest bit says that the last one was left to the next leader, highest version of a deleted key that was forgotten u64, all three absent when 0; format 2 ends with the log time, format 1
 //                 before it. Format 4, from level 12 on, has all these numbers, and then first stamp u64 ·
-//                 deadline u64 for each step of reply_ages.h
+//                 deadline u64 for each step of reply_ages.h. Format 5, from level 13 on, has the bytes of
+//                 downtime.h before these steps, unless they would be empty
 //   members    31 · partition id 8; absent until they change for the first time
 //              -> the payload of the last entry that changed them (raft/configuration.h)
 //   descriptor 32 · partition id 8; absent while the partition owns what it was founded with, and has
@@ -69,6 +70,7 @@
 #include <vector>
 
 #include "kahuna/engine/engine.h"
+#include "kahuna/partition/format/downtime.h"
 #include "kahuna/partition/format/reply_ages.h"
 #include "kahuna/partition/format/types.h"
 
@@ -105,6 +107,7 @@ struct StateRow {
   bool ephemeral_left = false;
   Timestamp purged;
   ReplyAges ages;
+  Downtime downtime = {};
   friend bool operator==(const StateRow&, const StateRow&) = default;
 };
 

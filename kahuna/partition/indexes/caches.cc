@@ -167,8 +167,9 @@ Result<> Caches::refill(Cache& cache, const Partition& partition, size_t victims
 }
 
 Result<> Caches::choose(Cache& cache, const Partition& partition, size_t victims, Offer& offer) {
-  // Each partition has its own log time, so a deadline is compared as the time that is left.
-  const uint64_t origin = cache.policy == EvictionPolicy::kVolatileTtl ? partition.now.value() : 0;
+  // Each partition has its own key time, so a deadline is compared as the time that is left.
+  const uint64_t origin =
+      cache.policy == EvictionPolicy::kVolatileTtl ? partition.key_time.value() : 0;
   const auto offered_rank = [origin](uint64_t rank) { return rank - std::min(rank, origin); };
   const Candidates::Order& order = cache.candidates.order();
   RecordWalk walk = walk_for_caches(partition);

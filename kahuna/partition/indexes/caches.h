@@ -30,7 +30,7 @@ class Caches {
     const HeadCache& heads;
     const Descriptor& descriptor;
     const Transactions& transactions;
-    LogTime now;
+    LogTime now, key_time = now;
   };
 
   // `bounds` are the query's prefixes, escaped as in positions.

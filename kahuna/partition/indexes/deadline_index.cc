@@ -2,9 +2,8 @@
 
 #include <utility>
 
-#include "kahuna/keyspace/layout.h"
+#include "kahuna/keyspace/messages.h"
 #include "kahuna/partition/format/lease.h"
-#include "kahuna/partition/format/lock.h"
 #include "kahuna/partition/format/rows.h"
 #include "runtime/probe.h"
 
@@ -13,19 +12,13 @@ namespace {
 
 constexpr LogTime kBehindAllDeadlines{UINT64_MAX};
 
-// Its position ends with 00 02, the keyspace's id and shelf, the lease's id, and 01.
-bool is_keyspace_lease(std::string_view position) {
-  constexpr std::string_view kOwnerEnd("\0\2", 2);
-  constexpr size_t kIdAt = kOwnerEnd.size() + keyspace::kShelfBytes, kTailBytes = kIdAt + 8 + 1;
-  if (position.size() < kTailBytes) return false;
-  const std::string_view tail = position.substr(position.size() - kTailBytes);
-  return tail.starts_with(kOwnerEnd) && tail[kIdAt - 1] == char(keyspace::Shelf::kLease);
-}
-
 }  // namespace
 
-bool is_lock_or_lease(std::string_view position) {
-  return is_lock(position) || is_keyspace_lease(position) || lease_at(position);
+bool is_urgent_position(std::string_view position) {
+  const std::string_view name = position.substr(space_start(position).size());
+  if (!name.starts_with(kNamedPrefix)) return lease_at(position).has_value();
+  return name.starts_with(kLockPrefix) || name.starts_with(kSequencePrefix) ||
+         name.starts_with(keyspace::kNamePrefix);
 }
 
 void DeadlineIndex::Changes::note(std::string_view position, LogTime saved, LogTime now) {
@@ -39,9 +32,8 @@ void DeadlineIndex::Changes::note(std::string_view position, LogTime saved, LogT
 
 LogTime DeadlineIndex::deadline_in(std::string_view position, const Fields& fields) const {
   if (set_ == DeadlineSet::kAll) return fields.deadline;
-  const bool is_held =
-      fields.type != 0 && fields.deadline > kLeaseEnded;  // their tombstones have no type
-  return is_held && is_lock_or_lease(position) ? fields.deadline : LogTime();
+  const bool is_held = keeps_log_time(fields) && fields.deadline > kLeaseEnded;
+  return is_held && is_urgent_position(position) ? fields.deadline : LogTime();
 }
 
 std::string DeadlineIndex::row(LogTime deadline, std::string_view position) const {

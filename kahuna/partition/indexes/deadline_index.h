@@ -1,8 +1,8 @@
 // A partition's deadlines in order: rows in the engine, and the changes since the last save.
 //
-// A partition has two of them. One holds all deadlines. The other repeats those of held locks and
-// leases, so that a leader finds them behind any number of due keys. It is a hint: an older program
-// does not maintain it, and a lock that it lacks expires in the order of the first.
+// A partition has two of them. One holds all deadlines. The other repeats those that keep log
+// time (format/downtime.h), so that a leader finds a lock behind any number of due keys. It is a hint:
+// an older program lists fewer records, and the leader finds the others in the first.
 #pragma once
 
 #include <string>
@@ -16,8 +16,8 @@
 
 namespace kahuna::partition {
 
-// Whether it is the position of a lock, a lease, or a lease of a keyspace.
-bool is_lock_or_lease(std::string_view position);
+// Whether a live record there keeps log time: a lock, a lease, or a record of a keyspace or sequence.
+bool is_urgent_position(std::string_view position);
 
 class DeadlineIndex {
  public:

@@ -36,6 +36,7 @@ class StateMachine::Applying final : public Change {
     return visit_live_records(state_.engine, state_.heads, state_.gaps, range, visitor);
   }
   bool is_ephemeral() const override { return state_.limits.forgotten_names != nullptr; }
+  LogTime key_time() const override { return state_.downtime.key_time(log_time()); }
   Term term() const override { return entry_.term; }
   SemanticLevel level() const override { return state_.level; }
   void keep_earlier_writes() override { ++ordinal_; }
@@ -152,7 +153,7 @@ class StateMachine::Applying final : public Change {
     uint64_t kept_ms = state_.limits.forget_after_ms;
     if (owner_bytes_of_page(at) > 0) kept_ms = std::min(kept_ms, kPageForgottenMs);
     if (state_.level > kFirstSemanticLevel)
-      head.fields.deadline = LogTime(log_time().value() + kept_ms);
+      head.fields.deadline = LogTime(key_time().value() + kept_ms);
     return write(at, found, std::move(head));
   }
   void evict(std::string_view at, const Head& found) override {
@@ -162,7 +163,7 @@ class StateMachine::Applying final : public Change {
     write(
         at, found,
         {.revision = found.revision,
-         .fields = {.deadline = LogTime(log_time().value() + kept_ms), .type = type_of_expired()}});
+         .fields = {.deadline = LogTime(key_time().value() + kept_ms), .type = type_of_expired()}});
   }
   void note_read(std::string_view at) override { state_.prefix_sizes.on_read(at, version()); }
   void note_read_of_leader(KeyRead read) override {

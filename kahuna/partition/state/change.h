@@ -107,7 +107,12 @@ class Change {
   const std::string& position() const { return position_; }  // of the command's key
   Timestamp version() const { return version_; }             // of what this command writes
   Watermark stamp() const { return stamp_; }                 // for exactly-once records
-  LogTime log_time() const { return log_time_; }             // decides expiry
+  LogTime log_time() const { return log_time_; }             // ends locks and leases
+  virtual LogTime key_time() const = 0;                      // ends keys (format/downtime.h)
+  // Whether the record's deadline has passed, by the clock of its type.
+  bool is_over(const Fields& fields) const {
+    return fields.deadline && fields.deadline < (keeps_log_time(fields) ? log_time() : key_time());
+  }
   // The version as a reply shows it: unusable, if later writes may still get the same one.
   Timestamp shown(Timestamp its) const {
     return its == version_ && is_shared_version(its) && level() >= kUniqueVersionsLevel
@@ -128,11 +133,15 @@ class Change {
   LogTime log_time_;
 };
 
-// The deadline of a key with this time to live. The key expires when log time exceeds it.
+// The deadline of a key with this time to live. The key expires when key time exceeds it.
 // It is above kLeaseEnded, which no time to live leads to.
 inline LogTime deadline_of(uint64_t ttl_ms, const Change& change) {
-  const uint64_t now = change.log_time().value();
+  const uint64_t now = change.key_time().value();
   return std::max(LogTime(now + ttl_ms), kLeaseEnded.next());
+}
+// The same for a record that keeps log time.
+inline LogTime log_deadline_of(uint64_t ttl_ms, const Change& change) {
+  return std::max(LogTime(change.log_time().value() + ttl_ms), kLeaseEnded.next());
 }
 
 }  // namespace kahuna::partition

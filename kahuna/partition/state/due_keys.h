@@ -20,6 +20,7 @@ namespace kahuna::partition {
 constexpr bool has_time_to_live(const Fields& fields) {
   return fields.deadline && (fields.type == 0 || fields.type == kFlushableType);
 }
+// Here and below, `now` is in key time (format/downtime.h).
 constexpr bool is_due(const Fields& fields, LogTime now) {
   return has_time_to_live(fields) && fields.deadline < now;
 }

@@ -4,7 +4,8 @@
 //   DMP1 the pages of a walk tile all positions. Of meta's records they hold only the users and the quotas;
 //   DMP2 a page waits for the intents in its range, as every read does;
 //   DMP3 a page of changes holds all records written after `since`, tombstones included, and all live
-//      records with a deadline. If the partition has purged a later deletion, the page is whole.
+//      records with a deadline. If the partition has purged a later deletion, the page is whole;
+//   DMP4 all deadlines of a page, and its `log_time`, are in key time (format/downtime.h).
 #pragma once
 
 #include "kahuna/partition/format/rows.h"

@@ -79,7 +79,7 @@ Result<Answer> read_held_keys(StateMachine& state, const Query& query) {
     return fail(ErrorCode::kWrongPartition, "the position belongs to another partition");
   if (!state.has_all_deadlines())
     return fail(ErrorCode::kUnavailable, "this node is still indexing its keys; try again");
-  ASSIGN_OR_RETURN(HeldPage page, list_held(state, *wanted, query.now));
+  ASSIGN_OR_RETURN(HeldPage page, list_held(state, *wanted, state.key_time(query.now)));
   if (!page.next && !state.descriptor().end.empty())
     page.next = HeldQuery{.from = state.descriptor().end, .within_ms = wanted->within_ms};
   return Answer{.body = make_body([&](auto& builder) {

@@ -56,6 +56,7 @@ struct StateMachine::State {
   Watermark last,
       floor;  // highest stamp drawn; highest stamp whose record was evicted; floor <= last
   LogTime log_time;
+  Downtime downtime;
   SemanticLevel level = kFirstSemanticLevel;
   Timestamp version;                 // highest drawn; before level 3 it equals `last`
   Timestamp horizon, saved_horizon;  // as in the header
@@ -132,8 +133,8 @@ struct StateMachine::State {
   // All but the records, with the newest so many stored replies (state_hash.cc).
   void digest_bookkeeping(Hash128& hash, size_t replies) const;
   StateRow state_now() const {
-    return {last,           floor,  log_time, level, version, first_token, ephemeral_begins,
-            ephemeral_left, purged, ages};
+    return {last,           floor,  log_time, level,   version, first_token, ephemeral_begins,
+            ephemeral_left, purged, ages,     downtime};
   }
 
   // Stored replies (state_replies.cc).
@@ -169,7 +170,7 @@ struct StateMachine::State {
   void write_child(const Descriptor& child, Index index,
                    const std::shared_ptr<const OperationTable>& shared);
   void absorb(const split_merge::Content& content, const Descriptor& right);
-  void absorb_records(std::string_view rows, LogTime their_time);
+  void absorb_records(std::string_view rows, const StateRow& theirs);
   void absorb_operations(std::string_view packed, const StateRow& their_state);
   void collect_range_changes(engine::WriteBatch& batch);
 };

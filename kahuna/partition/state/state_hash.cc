@@ -59,6 +59,11 @@ void StateMachine::State::digest_bookkeeping(Hash128& hash, size_t replies) cons
     hash.add(step.first.value());
     hash.add(step.deadline.value());
   }
+  if (!downtime.empty()) {
+    std::string bytes;
+    downtime.append_to(bytes);
+    hash.add(as_bytes(bytes));
+  }
   transactions.digest(hash);
   if (!merges.empty()) hash.add(as_bytes(encode_merges(merges)));
 }

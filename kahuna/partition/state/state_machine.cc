@@ -60,6 +60,7 @@ Result<> StateMachine::State::load(const OperationTable* inherited) {
     ephemeral_left = state->ephemeral_left;
     purged = state->purged;
     ages = state->ages;
+    downtime = state->downtime;
   }
   ASSIGN_OR_RETURN(found, engine.get(make_horizon_row(descriptor.id), value));
   if (found) {
@@ -101,6 +102,8 @@ Result<Reply> StateMachine::State::execute(const CommandView& command, const raf
   level = std::max(level, entry.level);
   log_time = std::max(log_time, command.log_time);
   const Kind& kind = *find_kind(command.kind);
+  if (command.kind == kExpire && entry.level >= kDowntimeLevel)
+    if (const auto report = ClockReport::decode(command.value)) downtime.take(*report, log_time);
   if (merges.frozen_for != 0 && !is_split_merge(command.kind))
     return Reply{.outcome = Outcome::kOutOfRange};
   key_position.clear();
@@ -414,6 +417,12 @@ Watermark StateMachine::floor() const {
 }
 LogTime StateMachine::log_time() const {
   return state_->log_time;
+}
+const Downtime& StateMachine::downtime() const {
+  return state_->downtime;
+}
+void StateMachine::share_downtime(uint64_t total_ms) {
+  state_->downtime.total_ms = total_ms;
 }
 SemanticLevel StateMachine::level() const {
   return state_->level;

@@ -35,6 +35,7 @@
 #include <vector>
 
 #include "kahuna/engine/engine.h"
+#include "kahuna/partition/format/downtime.h"
 #include "kahuna/partition/format/identity.h"
 #include "kahuna/partition/format/types.h"
 #include "runtime/bytes.h"
@@ -294,6 +295,11 @@ class StateMachine {
   Watermark floor() const;
   Timestamp last_version() const;
   LogTime log_time() const;  // P7
+  const Downtime& downtime() const;
+  // The clock of the deadlines of keys, at that log time.
+  LogTime key_time(LogTime at) const { return downtime().key_time(at); }
+  // Gives an ephemeral store the key time of its partition.
+  void share_downtime(uint64_t total_ms);
   // The highest of all commands applied: rows are written in the format of that level, so that
   // every member can read them.
   SemanticLevel level() const;

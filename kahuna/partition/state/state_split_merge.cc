@@ -159,7 +159,7 @@ void StateMachine::State::absorb(const split_merge::Content& content, const Desc
   if (theirs.level >= kKeptRepliesLevel) level = std::max(level, theirs.level);
   heads.drop_from(right.start);
   derived.absorb(right, theirs.version);
-  absorb_records(view_of(content.records()), theirs.log_time);
+  absorb_records(view_of(content.records()), theirs);
   absorb_operations(view_of(content.operations()), theirs);
 
   version = std::max(version, theirs.version);
@@ -176,7 +176,8 @@ void StateMachine::State::absorb(const split_merge::Content& content, const Desc
   merges.absorbed.insert(merges.absorbed.end(), earlier.absorbed.begin(), earlier.absorbed.end());
   if (level >= kDeadlineShiftLevel)
     merges.shifts.append(right.start, earlier.shifts,
-                         log_time.value() + kRoundingMs - theirs.log_time.value());
+                         downtime.key_time(log_time).value() + kRoundingMs -
+                             theirs.downtime.key_time(theirs.log_time).value());
   range_change = {.right = right, .index = Index(content.index())};
 }
 
@@ -200,13 +201,18 @@ void StateMachine::State::absorb_operations(std::string_view packed, const State
 
 // Rows keep their log indexes. This engine may have held the same rows before, and a lower index would sort behind
 // the removed ones (E7 of engine.h).
-void StateMachine::State::absorb_records(std::string_view rows, LogTime their_time) {
+void StateMachine::State::absorb_records(std::string_view rows, const StateRow& theirs) {
   gaps.clear();
-  const auto convert = [&](LogTime deadline) {
-    if (deadline <= kLeaseEnded) return deadline;
-    const uint64_t moved = deadline.value() + log_time.value() + kRoundingMs;
-    return std::max(LogTime(moved - std::min(moved, their_time.value())), kLeaseEnded.next());
+  const LogTime their_time = theirs.log_time;
+  const auto between = [](LogTime from, LogTime to) {
+    return [from, to](LogTime deadline) {
+      if (deadline <= kLeaseEnded) return deadline;
+      const uint64_t moved = deadline.value() + to.value() + kRoundingMs;
+      return std::max(LogTime(moved - std::min(moved, from.value())), kLeaseEnded.next());
+    };
   };
+  const auto of_locks = between(their_time, log_time);
+  const auto of_keys = between(theirs.downtime.key_time(their_time), downtime.key_time(log_time));
   std::vector<engine::WriteBatch::Operation> newest_first;
   engine::WriteBatch::for_each_in(rows, [&](const auto& each) {
     if (engine::RowKind(each.row.front()) != engine::RowKind::kReply)
@@ -220,6 +226,7 @@ void StateMachine::State::absorb_records(std::string_view rows, LogTime their_ti
     Head head = head_of(*read_record_row(each.row, each.value));
     head.index = index_in_record_row(each.row);
     head.ordinal = ordinal_in_record_row(each.row);
+    const auto& convert = keeps_log_time(head.fields) ? of_locks : of_keys;
     head.fields.deadline = convert(head.fields.deadline);
     if (head.alive && is_lock(position))
       head.holder = Payload(std::string_view(with_deadlines(head.value, convert)));

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "kahuna/partition/format/lease.h"
+#include "kahuna/partition/indexes/deadline_index.h"
 #include "runtime/probe.h"
 
 namespace kahuna::sim {
@@ -57,16 +58,28 @@ void Deadlines::Group::set(const std::string& position, LogTime deadline) {
   deadlines.insert(deadline);
 }
 
+LogTime Deadlines::earlier_by(uint64_t ms, std::string_view position, LogTime deadline) {
+  if (deadline <= partition::kLeaseEnded || partition::is_urgent_position(position))
+    return deadline;
+  return LogTime(deadline.value() - std::min(ms, deadline.value() - 2));
+}
+
 void Deadlines::applied(PartitionId id, Index index, const partition::StateMachine& state) {
   Group& group = groups_[id];
   if (index <= group.applied) return;
   group.applied = index;
+  const uint64_t downtime_ms = state.downtime().total_ms;
+  if (const uint64_t gap_ms = downtime_ms - std::exchange(group.downtime_ms, downtime_ms))
+    for (const auto& [position, deadline] : std::map(group.by_position))
+      group.set(position, earlier_by(gap_ms, position, deadline));
   for (const auto& change : state.changed())
-    group.set(change.position, change.alive ? change.deadline : LogTime());
+    group.set(change.position,
+              change.alive ? earlier_by(downtime_ms, change.position, change.deadline) : LogTime());
   const partition::RangeChange* range_change = state.range_change();
   if (!range_change || !range_change->is_split) return;
   Group& child = groups_[range_change->right.id];
   child.applied = index;
+  child.downtime_ms = downtime_ms;
   const std::map moved(group.by_position.lower_bound(range_change->right.start),
                        group.by_position.end());
   for (const auto& [position, deadline] : moved) {

@@ -69,12 +69,16 @@ class Deadlines {
   };
   struct Group {
     Index applied;
+    uint64_t downtime_ms = 0;
     std::map<std::string, LogTime> by_position;
-    std::multiset<LogTime> deadlines;
-    std::map<size_t, Seen> leaders;  // by node, at its last step
+    std::multiset<LogTime> deadlines;  // in log time
+    std::map<size_t, Seen> leaders;    // by node, at its last step
 
     void set(const std::string& position, LogTime deadline);  // 0: it has none
   };
+
+  // A key's deadline after so much downtime. That of a lock or lease stays.
+  static LogTime earlier_by(uint64_t ms, std::string_view position, LogTime deadline);
 
   std::function<uint64_t()> excuses_;
   std::map<PartitionId, Group> groups_;

@@ -71,6 +71,13 @@ LogTimes::Reading LogTimes::reading(size_t node, PartitionId group) const {
   return {LogTime(leading.greatest.value() + passed), leading.last_stamp};
 }
 
+std::optional<Duration> LogTimes::proposed_at(PartitionId id, const raft::Entry& entry) {
+  const Group& group = groups_[id];
+  const auto found = group.stamped.find({entry.index, entry.term});
+  if (found == group.stamped.end() || after(group, entry.index)) return std::nullopt;
+  return found->second.fastest;
+}
+
 void LogTimes::elected(size_t node, PartitionId group, Term term, LogTime greatest) {
   groups_[group].leading[node] = {term, greatest, clocks_(node).own};
 }

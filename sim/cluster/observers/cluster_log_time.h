@@ -53,6 +53,9 @@ class LogTimes {
   };
   Reading reading(size_t node, PartitionId group) const;
 
+  // World::fastest_clock() at the proposal of a command that no replica has applied yet.
+  std::optional<Duration> proposed_at(PartitionId group, const raft::Entry& entry);
+
   // What on_step() tells of a leader: it was elected, at this moment, with `greatest` in its log;
   // it has appended this.
   void elected(size_t node, PartitionId group, Term term, LogTime greatest);

@@ -61,6 +61,10 @@ class Observers::Watcher final : public node::Observer {
                 const partition::StateMachine& state) override {
     if (auto violation = all_.applies_.on_apply(node_, group, entry, reply))
       all_.run_.report("apply", *violation);
+    if (const auto proposed = all_.log_times_.proposed_at(group, entry);
+        proposed && all_.options_.counts_downtime)
+      if (auto wrong = all_.downtime_.on_apply(entry, *proposed, state))
+        all_.run_.report("downtime", *wrong);
     if (auto violation = all_.log_times_.applied(node_, group, entry, state.log_time()))
       all_.run_.report("log-time", *violation);
     all_.deadlines_.applied(group, entry.index, state);

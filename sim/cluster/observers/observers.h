@@ -7,6 +7,7 @@
 #include "sim/cluster/nodes/upgrades.h"
 #include "sim/cluster/observers/cluster_applies.h"
 #include "sim/cluster/observers/cluster_deadlines.h"
+#include "sim/cluster/observers/downtime_checker.h"
 #include "sim/cluster/observers/index_checker.h"
 #include "sim/cluster/observers/lineage.h"
 
@@ -70,6 +71,7 @@ class Observers {
                             world_.fastest_clock()};
   }};
   Deadlines deadlines_;
+  DowntimeChecker downtime_{options_.has_wrong_clock};
   IndexChecker indexes_;
   std::map<std::pair<size_t, Moment>, uint64_t> moments_;
   std::vector<ClusterListener*> listeners_;

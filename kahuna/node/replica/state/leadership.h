@@ -37,6 +37,9 @@ struct Proposals {
   LastWrites last_writes;    // starts at the end of the log; each proposal adds to it
   LogTime last_stamp;        // the log time of the election, then of the last command or stamp
 
+  uint64_t reported_clocks = 0;  // the number of the last reported offsets; 0: none
+  Index first_report;            // the entry that counts the downtime
+
   uint64_t timestamp_request = 0;  // the one that followed the election; 0: none yet
   bool has_timestamp = false;      // that request was answered, or meta has read its window
   std::vector<Held> held;          // wait for `has_timestamp`, in order

@@ -44,7 +44,7 @@ class TurnStore final : public script::Store {
   TurnStore(partition::StateMachine& state, const ScriptTurn& turn, LogTime now, bool records_reads)
       : state_(state),
         budget_(turn.budget),
-        now_(now),
+        now_(state.key_time(now)),
         wall_ms_(turn.wall.nanos() / 1'000'000),
         observed_(std::max(turn.observed, state.last_version())),
         records_reads_(records_reads) {}
@@ -160,7 +160,7 @@ class TurnStore final : public script::Store {
 
   partition::StateMachine& state_;
   WorkBudget& budget_;
-  const LogTime now_;
+  const LogTime now_;  // key time
   const int64_t wall_ms_;
   const Timestamp observed_;
   const bool records_reads_;
