@@ -62,7 +62,7 @@ bool KeyModel::draw_conditions(const Key& key, client::SetOptions& conditions, s
   }
   if (random.chance(1, 5)) {
     conditions.if_value = random.chance(2, 3) ? key.value : draw_value();
-    holds = *conditions.if_value == key.value;
+    holds = key.alive && *conditions.if_value == key.value;
     call += " if-value=" + *conditions.if_value;
   }
   // A tombstone may be forgotten while the request is under way.

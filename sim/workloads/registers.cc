@@ -88,6 +88,8 @@ class RegistersGenerator::Impl {
       c.compare_value = c.compare_revision = true;
     }
     if (c.compare_value) c.value = draws().chance(9, 10) ? seen.value : kBlank;
+    // Without it the protocols differ on a missing key.
+    if (c.compare_value && c.value == kBlank) c.if_exists = true;
     if (c.compare_revision) {
       c.revision = seen.revision + int64_t(draws().chance(1, 10));
       c.revision -= int64_t(draws().chance(1, 10));

@@ -50,6 +50,9 @@ class Node(unittest.TestCase):
         self.cli("put", "gone/k", "old", "--ttl", "1ms", "--ephemeral")
         until("both expire", lambda: not self.db.get("gone/k") and self.cli("get", "gone/k", "--ephemeral").returncode)
         self.assertRaises(kahuna.ConditionFailed, self.db.put, "gone/k", "new", if_revision=0)
+        self.assertRaises(kahuna.ConditionFailed, self.db.put, "gone/k", "new", if_value="")
+        self.assertEqual(self.post("/kahuna.v1.Keys/Put", key="gone/k", ifValue="")["code"], "failed_precondition")
+        self.assertEqual(self.cli("put", "gone/k", "new", "--if-value", "").returncode, 1)
         for tag in etag, '"0"', '"0", "1"':
             self.assertEqual(self.http("PUT", "/v1/keys/gone/k", b"new", if_match=tag)[::2], (412, ""))
         self.assertEqual(self.post("/kahuna.v1.Keys/Put", key="gone/k", ifRevision=0)["code"], "failed_precondition")

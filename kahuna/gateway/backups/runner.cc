@@ -37,8 +37,8 @@ Result<Outcome> work_on_files(const Settings& settings, const Job& job) {
   if (job.time_ms < 0 || job.time_ms >= int64_t{1} << 47)
     return fail(ErrorCode::kInvalid, "targetTimeMs must be 0, or milliseconds since 1970");
   ASSIGN_OR_RETURN(outcome.target, confined(settings, job.target));
-  const backup::Source source{settings.directory, job.id, txn::timestamp_of(uint64_t(job.time_ms)),
-                              settings.access};
+  backup::Source source{.path = settings.directory, .id = job.id, .access = settings.access};
+  if (job.time_ms > 0) source.time_ms = job.time_ms;
   const backup::Target target{
       outcome.target, {{settings.name, settings.address}}, settings.partitions};
   ASSIGN_OR_RETURN(outcome.founded, backup::restore(source, target));

@@ -85,7 +85,11 @@ static constexpr uint8_t kHidesVersions = 16;  // of its flags
   c.conditions.if_exists = (r.flags() & kIfExists) != 0;
   c.conditions.if_absent = (r.flags() & kIfAbsent) != 0;
   c.conditions.if_value.reset();
-  if (r.flags() & kIfValue) c.conditions.if_value.emplace(view_of(r.compare_value()));
+  if (r.flags() & kIfValue) {
+    c.conditions.if_value.emplace(view_of(r.compare_value()));
+    // A missing key has no value. Only for Kahuna for .NET does an empty value match it.
+    if (!r.forwarded() && c.conditions.if_value->empty()) c.conditions.if_exists = true;
+  }
   c.conditions.if_revision.reset();
   if (r.flags() & kIfRevision) c.conditions.if_revision = Revision(r.compare_revision());
   assign_all(request.cursor, view_of(r.cursor()));
