@@ -79,7 +79,7 @@ class Features : public ::testing::TestWithParam<std::string> {
   static void expect_deadlines() {
     expect_ten_years_left(number_in(json({"get", "session/a"})["ttl_ms"].text));
     const cli::Json locks = json({"locks"});
-    ASSERT_EQ(locks["locks"].items.size(), 1u);
+    ASSERT_EQ(locks["locks"].items.size(), GetParam() == "961ec42" ? 2u : 1u);
     const cli::Json& held = locks["locks"].items.front();
     EXPECT_EQ(held["name"].text, "held");
     expect_ten_years_left(number_in(held["holders"].items.at(0)["left_ms"].text));
@@ -146,6 +146,25 @@ class Features : public ::testing::TestWithParam<std::string> {
     EXPECT_LT(quotas.find("pages:", row), quotas.find('\n', row)) << quotas;
     EXPECT_EQ(redis_cli({"get", "pages:1"}), "one\n");
   }
+  static void expect_fields_bits_and_retention() {
+    EXPECT_GT(number_in(redis_cli({"httl", "fields", "fields", "1", "a"})), 86'400);
+    EXPECT_EQ(redis_cli({"httl", "fields", "fields", "1", "b"}), "-1\n");
+    EXPECT_EQ(redis_cli({"pfcount", "visitors"}), "503\n");
+    EXPECT_EQ(redis_cli({"bitcount", "bits"}) + redis_cli({"getbit", "bits", "5000000"}), "2\n1\n");
+    const std::string quotas = kahuna({"quota", "list"});
+    EXPECT_TRUE(quotas.contains("short/")) << quotas;
+    EXPECT_EQ(redis_cli({"get", "short/k"}), "v3\n");
+    const std::string locks = kahuna({"locks"});
+    EXPECT_TRUE(locks.contains("974b8322") && locks.contains("b3c856f3")) << locks;
+  }
+  // Level 13 counts the keys that expire, and a flush goes by the marks that the release has set.
+  static void expect_old_keys_to_follow_new_rules() {
+    EXPECT_EQ(redis_cli({"flushdb"}), "OK\n");
+    EXPECT_EQ(redis_cli({"exists", "cache:1", "jobs", "bits"}), "0\n");
+    EXPECT_EQ(redis_cli({"exists", "greeting", "session/a", "workers/7"}), "3\n");
+    const std::string counts = redis_cli({"info", "keyspace"});
+    EXPECT_TRUE(counts.contains(",expires=1,")) << counts;
+  }
   static void expect_everything() {
     expect_keys();
     expect_deadlines();
@@ -158,11 +177,14 @@ class Features : public ::testing::TestWithParam<std::string> {
     expect_stream_and_group();
     expect_large_writes();
     expect_cache();
+    if (GetParam() == "c04ad0b") return;
+    expect_fields_bits_and_retention();
   }
   void expect_directory_to_open(const std::string& archive) {
     ASSERT_TRUE(start({"local", "--etcd", "--data", release_.unpack(archive)})) << read_file(log_);
     expect_everything();
     EXPECT_EQ(kahuna({"get", "price", "--revision", "0"}), "10\n");
+    if (GetParam() == "961ec42") expect_old_keys_to_follow_new_rules();
   }
 
   std::unique_ptr<TestNetwork> network_;

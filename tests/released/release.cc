@@ -87,7 +87,7 @@ std::vector<std::string> recorded_releases() {
 }
 
 std::vector<std::string> releases_with_features() {
-  return {"ec29909", "57fcf90", "c04ad0b"};
+  return {"ec29909", "57fcf90", "c04ad0b", "961ec42"};
 }
 
 }  // namespace kahuna::testing
