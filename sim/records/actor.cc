@@ -18,7 +18,7 @@ Call& Actor::begin(Call call) {
                                  .key = history.name(round.name(key))});
   call.began = history.events();
   call.began_ms = now_ms();
-  call.may_match_expired = issuer.state().workload.may_lack(kExpiryMarkLevel);
+  call.may_be_older = issuer.state().workload.may_lack(kExpiryMarkLevel);
   round.has_pushed |= std::ranges::count(call.steps, Verb::kPush, &Step::verb) > 0;
   return round.calls.emplace_back(std::move(call));
 }

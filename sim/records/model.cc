@@ -40,7 +40,7 @@ bool holds(const Condition& condition, const Records& records) {
 bool allows(const Call& call, const Step& step, const Records& records) {
   if (step.condition.kind != If::kRevision) return holds(step.condition, records);
   const Record& record = records[step.key];
-  if (record.is_expired && !record.exists() && (!call.may_match_expired || step.is_done == false))
+  if (record.is_expired && !record.exists() && (!call.may_be_older || step.is_done == false))
     return false;
   return record.revision_min == step.condition.number &&
          (record.revision_max == record.revision_min || step.is_done == true);
@@ -231,10 +231,10 @@ class Transaction {
     const bool may_join = call_.may_share_commit && call_.began < record.open_commit_end;
     if (!may_join) {
       record.was_absent = !before.exists();
-      record.watches_of_absence = record.was_absent ? record.watches : 0;
+      record.watches_of_absence = record.was_absent && call_.may_be_older ? record.watches : 0;
       ++record.revision_min;
     } else if (record.was_absent) {
-      // A shared commit that creates a key and deletes it again writes nothing.
+      // An older member writes nothing if a shared commit creates a key and deletes it again.
       record.revision_min += int{record.exists()} - int{before.exists()};
     }
     ++record.revision_max;

@@ -107,9 +107,9 @@ struct Call {
   std::vector<Condition> guards;
   std::vector<Step> steps, otherwise;
   std::optional<bool> guards_held;
-  bool may_share_commit = false;   // Redis commits the commands of several clients together
-  bool is_snapshot = false;        // it is strict only for each key alone
-  bool may_match_expired = false;  // the cluster may be below kExpiryMarkLevel
+  bool may_share_commit = false;  // Redis commits the commands of several clients together
+  bool is_snapshot = false;       // it is strict only for each key alone
+  bool may_be_older = false;      // the cluster may be below level 13
   Outcome outcome = Outcome::kOpen;
   uint32_t operation = 0;                  // in the History
   std::optional<uint32_t> follows;         // the last done operation before it in a pipeline
