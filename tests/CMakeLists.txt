@@ -20,7 +20,7 @@ endforeach()
 # No test below depends on a tool that CMake has found: a test whose tool is missing must fail or skip, not vanish.
 set(server $<TARGET_FILE:kahuna>)
 set(scratch ${CMAKE_CURRENT_BINARY_DIR})
-set(pip python3-pip python3-setuptools python3-wheel)
+set(pip python3-pip)  # for a system whose python3 is Debian's
 set(packaging dpkg-dev file patchelf openssl zstd curl)
 
 # Names tests that another command runs, so that the list of skips shows them.
@@ -72,7 +72,7 @@ kahuna_script_test(install_package install/package.py ${PROJECT_BINARY_DIR} PACK
 kahuna_script_test(install_archive install/archive.py ${PROJECT_BINARY_DIR} PACKAGES ${packaging} ${pip}
                    COVERS clients/python/pyproject.toml deploy/archive tests/readme)
 kahuna_script_test(install_library install/library.py ${PROJECT_BINARY_DIR} COVERS examples cmake docs/guides/cpp-library.md)
-kahuna_script_test(install_containers install/containers.py ${PROJECT_BINARY_DIR} PACKAGES python3-yaml curl COVERS deploy)
+kahuna_script_test(install_containers install/containers.py ${PROJECT_BINARY_DIR} PACKAGES ${pip} curl COVERS deploy)
 
 # The recorded answers of Kahuna for .NET. The scripts use the keys of another recording, so they get a cluster of their own.
 set(rest COVERS kahuna/gateway/rest kahuna/gateway/compat)
@@ -149,7 +149,7 @@ kahuna_script_test(released_routine released/routine.py ${server} PACKAGES zstd 
 kahuna_script_test(released_redis released/redis_features.py ${server} PACKAGES zstd redis-server COVERS kahuna/collections kahuna/follow)
 kahuna_script_test(released_loads released/loads_test.py ${server})
 
-set(packages_of_python ${pip} mypy)
+set(packages_of_python ${pip})
 set(packages_of_typescript npm)
 foreach(language python typescript go)
   kahuna_script_test(clients_${language} clients/run.py ${server} ${language} TIMEOUT 1800 PACKAGES openssl curl ${packages_of_${language}}

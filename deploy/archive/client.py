@@ -1,13 +1,15 @@
-#!/usr/bin/python3 -B
+#!/usr/bin/env -S python3 -B
 """client.py FOLDER: puts the wheel of the Python client into FOLDER, in place of an earlier one.
 
-It needs the system's pip, setuptools and wheel, and no network.
+It needs pip. With setuptools and wheel, as from Debian's packages, it needs no network; otherwise pip fetches setuptools.
+The wheel holds only sources, so a Python that is too old for the client can build it.
 """
 
 import re
 import shutil
 import sys
 import tempfile
+from importlib.util import find_spec
 from pathlib import Path
 
 from make import SOURCE, commit_time, output_of
@@ -29,9 +31,9 @@ def main(folder: Path) -> None:
             "pip",
             "wheel",
             "--quiet",
-            "--no-index",
+            *(["--no-index", "--no-build-isolation"] if find_spec("setuptools") else []),
             "--no-deps",
-            "--no-build-isolation",
+            "--ignore-requires-python",
             "--no-cache-dir",
             "--wheel-dir",
             folder,

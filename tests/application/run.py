@@ -15,34 +15,35 @@ import tempfile
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from application.outputs import check_failure, run
-from harness.packages import Missing, python_packages
+from harness import python_client
+from harness.packages import Missing, python_packages, setuptools
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
-PYTHON = "/usr/bin/python3"  # ./dev installs pip and setuptools for Debian's Python
 LIBRARIES = (
-    "pytest==8.4.2",
+    "pytest==9.2.0",
     "hypothesis==6.179.0",
-    "redis==6.4.0",
+    "redis==8.2.1",
     "python-redis-lock==4.0.1",
     "limits==5.8.0",
-    "Django==5.2.20",
+    "Django==6.1.4",
     "django-redis==7.0.0",
     "etcd3gw==2.8.0",
 )
 # The folder's name lists its packages, so these have folders of their own.
 MORE_LIBRARIES = (
-    ("requests==2.34.2", "httpx2==2.18.4", "fastapi==0.170.10", "anyio==4.17.0", "SQLAlchemy==2.1.10"),
-    ("redis==6.4.0", "pottery==3.0.1", "celery==5.7.0", "psycopg[binary]==3.3.11", "coverage==7.18.1", "trio==0.35.0"),
+    ("requests==2.34.2", "httpx2==2.18.5", "fastapi==0.171.0", "anyio==4.17.0", "SQLAlchemy==2.1.11"),
+    ("redis==8.2.1", "pottery==3.0.1", "celery==5.7.0", "psycopg[binary]==3.3.11", "coverage==7.19.0", "trio==0.35.0"),
 )
 NOT_SOURCE = shutil.ignore_patterns("node_modules", "dist", "build", "*.egg-info")
 
 
 def try_python(cache: pathlib.Path, seeds: str) -> None:
     libraries = ":".join(str(python_packages(cache, *each)) for each in (LIBRARIES, *MORE_LIBRARIES))
-    os.environ["OLD_PYTEST"] = str(python_packages(cache, "pytest==6.2.5"))
+    os.environ["OLD_PYTEST"] = str(python_packages(cache, "pytest==7.3.2"))  # the first that runs on Python 3.15
     shutil.copytree(ROOT / "clients/python", "source", ignore=NOT_SOURCE)
-    run(PYTHON, "-m", "pip", "install", "--no-index", "--no-build-isolation", "--target", "site", "./source")
+    pip = sys.executable, "-m", "pip", "install", "--no-index", "--no-build-isolation"
+    run(*pip, "--target", "site", "./source", PYTHONPATH=setuptools(cache))
     shutil.rmtree("source")
     os.environ.update(PYTHONPATH=f"{os.path.abspath('site')}:{libraries}", PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
     assert "kahuna.testing.plugin" in next(pathlib.Path("site").glob("*/entry_points.txt")).read_text()
@@ -89,6 +90,7 @@ def try_python(cache: pathlib.Path, seeds: str) -> None:
 
 
 def main() -> None:
+    python_client.skip_if_unmet()
     program, cache, seeds = (*sys.argv[1:], "40")[:3]
     os.environ["KAHUNA_PROGRAM"] = os.path.abspath(program)
     libraries = pathlib.Path(cache).resolve()

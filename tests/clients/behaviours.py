@@ -18,7 +18,7 @@ import tempfile
 import threading
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from harness import Cluster, spawn, until
+from harness import Cluster, python_client, spawn, until
 from packed import CACHE, typescript_client
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -221,6 +221,7 @@ def build_go():
 
 
 def driver_builders():
+    python_client.skip_if_unmet()
     os.environ["PYTHONPATH"] = str(ROOT / "clients/python/src")
     python = [sys.executable, "-B", HERE / "drivers/driver.py"]
     return {

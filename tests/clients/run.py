@@ -17,14 +17,13 @@ import sys
 import tempfile
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from harness import Cluster, address, reserve_port, spawn
+from harness import Cluster, address, python_client, reserve_port, spawn
+from harness.packages import Missing, python_packages, setuptools
 from packed import CACHE, typescript_client
-from relay import Relay
 from security.secured import PASSWORD, PROGRAM, issue, read, write
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
-PYTHON = "/usr/bin/python3"  # ./dev installs pip and setuptools for Debian's Python
 os.environ.update(
     npm_config_audit="false",
     npm_config_fund="false",
@@ -99,23 +98,33 @@ def try_registry():
 
 def install_python(url):
     """Returns the command of each example with its output, and the command of the tests."""
-    pip, offline = [PYTHON, "-m", "pip", "-q"], ["--no-index", "--no-build-isolation", "--no-cache-dir"]
-    run(*pip, "wheel", *offline, "repo/clients/python")
+    python_client.skip_if_unmet()
+    try:
+        builder = setuptools(CACHE / "pip")
+        mypy = python_packages(
+            CACHE / "pip", *re.findall(r"(?m)^(?!ruff)\w+==.*", read(ROOT / "tests/lint/requirements.txt"))
+        )
+    except Missing as why:
+        print(why)
+        sys.exit(77)
+    pip, offline = [sys.executable, "-m", "pip", "-q"], ["--no-index", "--no-build-isolation", "--no-cache-dir"]
+    run(*pip, "wheel", *offline, "repo/clients/python", PYTHONPATH=builder)
     run(*pip, "install", *offline, "--target", "from-archive", *pathlib.Path().glob("*.whl"))
-    run(*pip, "install", *offline, "--target", "from-git", f"{url}#subdirectory=clients/python")
+    run(*pip, "install", *offline, "--target", "from-git", f"{url}#subdirectory=clients/python", PYTHONPATH=builder)
     assert os.path.exists("from-archive/kahuna/py.typed")
     examples = write_examples("python", ".py")
     run(
+        sys.executable,
+        "-m",
         "mypy",
         "--strict",
-        "--python-version",
-        "3.10",
         "--cache-dir",
         CACHE / "mypy",
         "from-git/kahuna",
         ROOT / "clients/generate.py",
         *examples,
         shutil.copy(ROOT / "examples/scheduler.py", "from-git"),
+        PYTHONPATH=str(mypy),
     )
     tests = shutil.copy(HERE / "python_test.py", "from-archive")
     return {(sys.executable, name): output for name, output in examples.items()}, [sys.executable, tests]
@@ -175,6 +184,8 @@ def secured_node(protocol):
 
 
 def try_client(examples, tests, try_application):
+    from relay import Relay  # it uses the Python client, which the test of Go does not need
+
     with Cluster(PROGRAM, protocols=["http"]) as cluster, secured_node("native") as secured:
         pids = {node.address(): node.pid for node in cluster.nodes}
         os.environ["KAHUNA_ENDPOINTS"] = ",".join(pids)

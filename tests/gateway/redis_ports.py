@@ -8,10 +8,10 @@ import sys
 import unittest
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "clients/python/src"))
-import kahuna
 from harness import Cluster, until
 from harness.resp import Client, ErrorReply, Unanswered
+
+import kahuna
 
 PROGRAM = sys.argv.pop(1)
 

@@ -13,9 +13,9 @@ from contextlib import closing
 from typing import Any
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "clients/python/src"))
-import kahuna
 from harness import Cluster
+
+import kahuna
 
 PROGRAM = sys.argv.pop(1)
 

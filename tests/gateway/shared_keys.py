@@ -11,10 +11,10 @@ import tempfile
 import unittest
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "clients/python/src"))
-import kahuna
 from harness import Cluster, until
 from harness.resp import Client, ErrorReply
+
+import kahuna
 
 PROGRAM = sys.argv.pop(1)
 MARK = b"\xff\0kahuna"

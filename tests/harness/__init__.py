@@ -1,8 +1,6 @@
 """Starts servers for tests and benchmarks. README.md has examples."""
 
-import sys
-from pathlib import Path
-
+from . import python_client
 from .cluster import Cluster
 from .local import Local
 from .node import Node
@@ -29,5 +27,4 @@ __all__ = [
     "until",
 ]
 
-# `import kahuna` finds the Python client of this tree.
-sys.path.insert(1, str(Path(__file__).resolve().parents[2] / "clients/python/src"))
+python_client.make_importable()

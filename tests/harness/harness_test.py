@@ -20,6 +20,13 @@ SMALL = ["--partitions", 1, "--loops", 1]
 
 
 class Harness(unittest.TestCase):
+    def test_an_import_of_the_client_skips_on_an_old_python(self) -> None:
+        script = "import harness, sys; sys.version_info = (3, 11, 2); import kahuna"
+        tests = pathlib.Path(__file__).resolve().parents[1]
+        done = subprocess.run([sys.executable, "-Bc", script], cwd=tests, capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, 77, done.stderr)
+        self.assertIn("the Python client needs Python 3.", done.stdout)
+
     def test_each_port_of_a_range_is_held_and_takes_a_server(self) -> None:
         for port in reserve_range(5):
             self.assertRaises(OSError, reserve_port, port)

@@ -46,6 +46,11 @@ def python_packages(folder: Path, *requirements: str) -> Path:
     return packages
 
 
+def setuptools(folder: Path) -> str:
+    """The PYTHONPATH with which `pip --no-build-isolation` builds the Python client."""
+    return str(python_packages(folder, "setuptools==84.2.1"))
+
+
 def npm_packages(folder: Path, project: Path) -> Path:
     """Installs the locked packages of `project` into node_modules of `folder`, and returns that folder."""
     files = [project / "package.json", project / "package-lock.json"]

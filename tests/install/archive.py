@@ -1,4 +1,4 @@
-#!/usr/bin/python3 -B
+#!/usr/bin/env -S python3 -B
 """Makes the archive and the wheels. Each program must run a seed with its own libraries, and have a licence notice for each."""
 
 import pathlib
@@ -8,6 +8,7 @@ import sys
 import zipfile
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import python_client
 from install.steps import BUILD, PLACE, SOURCE, run
 
 
@@ -52,7 +53,9 @@ assert all(re.match(r"kahuna(_client-.*\.dist-info)?/", name) for name in zipfil
 assert all(
     re.match(r"kahuna_server-.*\.(dist-info|data/(scripts|data))/", name) for name in zipfile.ZipFile(wheel).namelist()
 )
-run(sys.executable, "-m", "pip", "install", "--no-index", "--target", PLACE / "installed", *PLACE.glob("*.whl"))
+pip = sys.executable, "-m", "pip", "install", "--no-index", "--target", PLACE / "installed"
+run(*pip, *([wheel] if python_client.unmet_need() else PLACE.glob("*.whl")))
+check(PLACE / "installed")
+python_client.skip_if_unmet()
 run(sys.executable, "-c", "import kahuna.aio, kahuna.testing", env={"PYTHONPATH": str(PLACE / "installed")})
 assert "[pytest11]" in next(PLACE.glob("installed/kahuna_client-*/entry_points.txt")).read_text()
-check(PLACE / "installed")

@@ -1,4 +1,4 @@
-#!/usr/bin/python3 -B
+#!/usr/bin/env -S python3 -B
 """Runs the commands, variables and probes of the image, the compose file and the Kubernetes manifest, without containers."""
 
 import json
@@ -8,13 +8,20 @@ import shutil
 import sys
 import tempfile
 
-import yaml
-
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import reserve_range
 from harness import run as attempt
+from harness.packages import Missing, python_packages
 from install.pods import CMD, ENTRYPOINT, HEALTHCHECK, VOLUME, Network, variables_of
 from install.steps import BUILD, PLACE, SOURCE, run, start, until_success
+
+try:
+    sys.path.insert(0, str(python_packages(BUILD / "tests/install-pip", "PyYAML==6.0.5")))
+except Missing as why:
+    print(f"PyYAML is missing: {why}")
+    sys.exit(77)
+
+import yaml  # noqa: E402
 
 
 def check(containers, volume, probes=(), founders=3, restores=False):

@@ -72,9 +72,9 @@ def archive() -> None:
 
 def wheel() -> None:
     root = Root("wheel", "trixie")
+    # Debian's Python is too old for the client's wheel, which tests/install/archive.py installs.
     root.run(""". cmake/packages.sh; need python3-venv ca-certificates; python3 -m venv /opt/venv
-        /opt/venv/bin/pip install --no-index /package/*.whl
-        /opt/venv/bin/python -c 'import kahuna.testing'""")
+        /opt/venv/bin/pip install --no-index /package/kahuna_server-*.whl""")
     installed = Installation(root, "/opt/venv")
     check_readme(installed)
     check_tls_and_backups(installed)
@@ -113,7 +113,7 @@ def aarch64() -> None:
         cmake --preset aarch64 -DRocksDB_DIR="$rocksdb" >/dev/null
         ninja -C build/aarch64 -k0 -j "$(compile_jobs)" kahuna {runtime,journal,engine,raft,partition}_tests
         deploy/archive/make.py build/aarch64 /package
-        # pip refuses `/package/*.whl` if one of them is for another processor.
+        # pip refuses `/package/kahuna_server-*.whl` if one of them is for another processor.
         rm -rf /package/aarch64; mkdir /package/aarch64; mv /package/*_aarch64.whl /package/aarch64"""
     )
     root.run(
