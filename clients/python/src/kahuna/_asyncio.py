@@ -1,7 +1,4 @@
-"""The runtime of kahuna.aio: the running event loop.
-
-It avoids asyncio.wait_for(), which can swallow a cancellation before Python 3.12.
-"""
+"""The runtime of kahuna.aio: the running event loop."""
 
 import asyncio
 import os
@@ -13,15 +10,14 @@ import weakref
 from collections.abc import Callable, Coroutine
 from contextlib import closing, suppress
 from random import Random, SystemRandom
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from ._runtime import Signal, Socket, Waker, Work
 
-T = TypeVar("T")
-_TASKS: dict["asyncio.Task[Any]", None] = {}  # the event loop holds only weak references
+_TASKS: dict[asyncio.Task[Any], None] = {}  # the event loop holds only weak references
 
 
-def _start(work: Coroutine[Any, Any, T], name: str | None = None) -> "asyncio.Task[T]":
+def _start[T](work: Coroutine[Any, Any, T], name: str | None = None) -> asyncio.Task[T]:
     task = asyncio.create_task(work, name=name)
     _TASKS[task] = None
     task.add_done_callback(_TASKS.pop)
@@ -124,14 +120,14 @@ class _OwnedSocket:
         return method
 
 
-def _close_dropped(dropped: "weakref.ref[_Socket]", pid: int) -> None:
+def _close_dropped(dropped: weakref.ref[_Socket], pid: int) -> None:
     """Any thread may collect garbage. A forked child shares the selector of its parent's loop."""
     if (inner := dropped()) and not inner._is_lost and pid == os.getpid():
         with suppress(RuntimeError):  # its event loop is closed
             inner._loop.call_soon_threadsafe(inner.close)
 
 
-def _close_late(connecting: "asyncio.Task[tuple[asyncio.Transport, _Socket]]") -> None:
+def _close_late(connecting: asyncio.Task[tuple[asyncio.Transport, _Socket]]) -> None:
     if not connecting.cancelled() and not connecting.exception():
         connecting.result()[1].close()
 
@@ -163,11 +159,8 @@ class EventLoop:
 
     async def wait(self, signal: Signal, timeout: float) -> bool:
         if not signal.is_set():
-            waiter = _start(signal.wait())
-            try:
-                await asyncio.wait([waiter], timeout=timeout)
-            finally:
-                waiter.cancel()
+            with suppress(TimeoutError):
+                await asyncio.wait_for(signal.wait(), timeout)
         return signal.is_set()
 
     def spawn(self, work: Work, name: str) -> None:
@@ -197,7 +190,7 @@ class EventLoop:
         else:
             _run_on_new_loop(run())
 
-    async def shield(self, work: Coroutine[Any, Any, T]) -> T:
+    async def shield[T](self, work: Coroutine[Any, Any, T]) -> T:
         return await asyncio.shield(_start(work))
 
     async def connect(

@@ -1,6 +1,7 @@
 """Reads and writes many keys with few requests. Each batch is one transaction."""
 
 from collections.abc import Iterable, Iterator
+from typing import Self
 
 from . import _schema
 from ._dispatcher import Attempts, Dispatcher
@@ -76,7 +77,7 @@ class Writer:
     def __init__(self, dispatcher: Dispatcher) -> None:
         self._dispatcher, self.written = dispatcher, 0
 
-    def __enter__(self) -> "Writer":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, kind: object, error: object, traceback: object) -> None:

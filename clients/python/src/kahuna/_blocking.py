@@ -5,7 +5,7 @@ import ssl
 import threading
 from collections.abc import Callable, Coroutine, Iterable, Iterator
 from functools import wraps
-from typing import Any, Concatenate, Generic, ParamSpec, TypeVar, cast
+from typing import Any, Concatenate, Self, cast
 
 from . import _client, _elections, _holds, _leases, _locks, _sequences, _transactions, _watches
 from ._errors import InvalidRequest
@@ -15,20 +15,13 @@ from ._threads import Threads, finish
 from ._transactions import Isolation, Options
 from ._watches import Event
 
-P = ParamSpec("P")
-C = TypeVar("C")
-T = TypeVar("T")
-R = TypeVar("R")
-H = TypeVar("H", bound=_holds.Hold[Any])
-S = TypeVar("S", bound="_Hold[Any]")
 
-
-class _Wrapper(Generic[C]):
+class _Wrapper[C]:
     def __init__(self, core: C) -> None:
         self._core = core
 
 
-def _returning(
+def _returning[**P, T, R](
     convert: Callable[[T], R], method: Callable[Concatenate[Any, P], T]
 ) -> Callable[Concatenate[Any, P], R]:
     """The method is looked up at each call, since kahuna.testing wraps it to record calls."""
@@ -40,17 +33,17 @@ def _returning(
     return call
 
 
-def _plain(method: Callable[Concatenate[Any, P], T]) -> Callable[Concatenate[Any, P], T]:
+def _plain[**P, T](method: Callable[Concatenate[Any, P], T]) -> Callable[Concatenate[Any, P], T]:
     return _returning(lambda result: result, method)
 
 
-def _waiting(
+def _waiting[**P, T](
     method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]],
 ) -> Callable[Concatenate[Any, P], T]:
     return _returning(lambda work: finish(work), method)
 
 
-def _iterating(
+def _iterating[**P, T](
     method: Callable[Concatenate[Any, P], Pages[T]],
 ) -> Callable[Concatenate[Any, P], Iterator[T]]:
     def items(pages: Pages[T]) -> Iterator[T]:
@@ -63,8 +56,8 @@ def _iterating(
     return _returning(items, method)
 
 
-class _Hold(_Wrapper[H]):
-    def __enter__(self: S) -> S:
+class _Hold[H: _holds.Hold[Any]](_Wrapper[H]):
+    def __enter__(self) -> Self:
         finish(self._core.acquire())
         return self
 
@@ -159,13 +152,13 @@ class Watch(_Wrapper[_watches.Watch]):
     def __init__(self, core: _watches.Watch) -> None:
         super().__init__(finish(core.begin()))
 
-    def __enter__(self) -> "Watch":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def __iter__(self) -> "Watch":
+    def __iter__(self) -> Self:
         return self
 
     def __next__(self) -> Event:
@@ -204,7 +197,7 @@ class Client(_Wrapper[_client.Client]):
             runtime=runtime or Threads(),
         )
 
-    def __enter__(self) -> "Client":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -215,7 +208,7 @@ class Client(_Wrapper[_client.Client]):
         """The node that gets the next request whose leader is not known."""
         return self._core.endpoint
 
-    def transaction(
+    def transaction[T](
         self,
         body: Callable[[Transaction], T],
         *,

@@ -4,7 +4,7 @@ import inspect
 import os
 import ssl
 from collections.abc import Awaitable, Callable, Iterable, Mapping
-from typing import Any, TypeVar
+from typing import Any, Self
 
 from . import _batches, _leases, _schema, _writes
 from ._dispatcher import Dispatcher
@@ -35,8 +35,6 @@ from ._values import (
 )
 from ._watches import Watch
 
-T = TypeVar("T")
-C = TypeVar("C", bound="Client")
 LOCAL_ENDPOINTS = "127.0.0.1:2073,127.0.0.1:2083,127.0.0.1:2093"
 TIMEOUT_S_MAX = 300
 _NO_DETAILS = _schema.Details()
@@ -86,7 +84,7 @@ class Client:
             runtime or self._RUNTIME, nodes, timeout, tls, credentials, ephemeral
         )
 
-    async def __aenter__(self: C) -> C:
+    async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *_: object) -> None:
@@ -291,7 +289,7 @@ class Client:
         """Returns a handle of the sequence, without a request."""
         return Sequence(self._dispatcher, name)
 
-    async def transaction(
+    async def transaction[T](
         self,
         body: Callable[[Transaction], Awaitable[T]],
         *,

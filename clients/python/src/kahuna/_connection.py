@@ -59,7 +59,7 @@ class Wait:
 
     deadline: float
     stopped: Callable[[], bool]
-    on_overdue: Callable[["Connection"], None]
+    on_overdue: Callable[[Connection], None]
     """The reader calls it at each tick while an answer is overdue."""
 
 
@@ -204,7 +204,7 @@ class Connection:
                 await self._send(frame, min(CONNECT_S, wait.deadline - self._runtime.now()))
             while not caller.result:
                 await self._step(caller)
-        except (Exception, KeyboardInterrupt, SystemExit):
+        except Exception, KeyboardInterrupt, SystemExit:
             self.close()  # a signal handler may have raised it in the middle of a frame
             raise
         finally:

@@ -17,7 +17,7 @@ class Pass:
     is_uncertain: bool = False
     has_due_keys: bool = False
 
-    def differs_by_expiry_alone(self, snapshot: "Pass") -> bool:
+    def differs_by_expiry_alone(self, snapshot: Pass) -> bool:
         """As in kahuna/txn/attempt_scans.cc."""
         # The cluster's clock may be slower than the leader's.
         ended_s = 2 * ((self.at >> 16) - (snapshot.at >> 16) + 1) / 1000

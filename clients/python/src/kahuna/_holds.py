@@ -9,7 +9,7 @@ import os
 import threading
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
+from typing import TYPE_CHECKING, Self, cast
 
 from ._dispatcher import Dispatcher
 from ._errors import Closed, InvalidRequest, KahunaError, Unavailable, UnknownOutcome
@@ -17,20 +17,18 @@ from ._errors import Closed, InvalidRequest, KahunaError, Unavailable, UnknownOu
 if TYPE_CHECKING:
     import asyncio
 
-E = TypeVar("E", bound=KahunaError)
-H = TypeVar("H", bound="Hold[Any]")
 SAFE_SHARE = 0.9  # of the ttl; the rest allows for clocks that run at different rates
 WITHDRAW_S = 1.0
 _TOO_LATE = "the cluster did not confirm it in time"
 
 
-class Hold(Generic[E]):
+class Hold[E: KahunaError]:
     """It is neither reentrant nor reusable.
 
     It belongs to the process that acquired it. A forked child neither holds nor releases it.
     """
 
-    lost: "asyncio.Event"
+    lost: asyncio.Event
     """An event that is set when the hold ends before its release."""
     _LOSS: Callable[[str], E]
     _TAKEN: str  # the reason when the cluster refuses a renewal
@@ -51,7 +49,7 @@ class Hold(Generic[E]):
         self._loss: E | None = None
         self._unreported: list[E] = []  # the loss by a close, until on_lost has got it
 
-    async def __aenter__(self: H) -> H:
+    async def __aenter__(self) -> Self:
         await self.acquire()
         return self
 
@@ -181,7 +179,7 @@ class Hold(Generic[E]):
         try:
             if not await self._extend(self._safe_until - sent):
                 return self._TAKEN
-        except (Unavailable, UnknownOutcome):
+        except Unavailable, UnknownOutcome:
             return None if self.held else _TOO_LATE
         except KahunaError as error:
             return str(error)

@@ -2,7 +2,6 @@
 
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import TypeVar
 
 from . import _schema
 from ._dispatcher import Dispatcher
@@ -12,7 +11,6 @@ from ._protocol import FRESH, Kind
 from ._schema import Request
 from ._values import Entry, make_entry, to_text
 
-T = TypeVar("T")
 PAGE_KEYS = 1000
 # As in kahuna/client/snapshot_hold.h.
 HOLD_MS, RENEWAL_S, RETRY_S = 600_000, 60.0, 1.0
@@ -75,7 +73,7 @@ class _SnapshotHold:
         return RENEWAL_S
 
 
-class _Snapshot(Pages[T]):
+class _Snapshot[T](Pages[T]):
     """With `at` 0 each page is read at the present."""
 
     def __init__(self, dispatcher: Dispatcher, at: int) -> None:

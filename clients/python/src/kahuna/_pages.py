@@ -1,19 +1,17 @@
 """The base of iterators that fetch their items page by page."""
 
 from collections import deque
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
+from typing import Self
 
 
-class Pages(Generic[T]):
+class Pages[T]:
     """An asynchronous iterator for one reader. It ends when it is closed or dropped."""
 
     def __init__(self) -> None:
         self._items: deque[T] = deque()
         self._has_ended = False
 
-    def __aiter__(self) -> "Pages[T]":
+    def __aiter__(self) -> Self:
         return self
 
     async def __anext__(self) -> T:

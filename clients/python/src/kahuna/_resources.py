@@ -65,7 +65,7 @@ class Resources:
         if not _IS_RELEASING.get():  # an on_lost that closes the client would wait for itself
             await self._runtime.wait(self._closed, CLOSE_S_MAX + 0.5)
 
-    def __await__(self) -> Generator[Any, None, None]:
+    def __await__(self) -> Generator[Any]:
         return self.wait().__await__()
 
     def _clean_up(self, work: Work, end: Callable[[], None]) -> None:

@@ -7,11 +7,10 @@ suspend. Those of _threads.py block instead, so a blocking call runs its corouti
 import ssl
 from collections.abc import Callable, Coroutine
 from random import Random
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
-T = TypeVar("T")
 # A function, since Python warns of a coroutine whose thread never runs.
-Work = Callable[[], Coroutine[Any, Any, None]]
+type Work = Callable[[], Coroutine[Any, Any, None]]
 MAIN_THREAD = object()  # the scope in which a signal handler can interrupt a call
 
 
@@ -81,7 +80,7 @@ class Runtime(Protocol):
     def spawn_short(self, work: Work, name: str) -> None:
         """As spawn(), and it also works while the program exits."""
 
-    async def shield(self, work: Coroutine[Any, Any, T]) -> T:
+    async def shield[T](self, work: Coroutine[Any, Any, T]) -> T:
         """Runs `work` to its end, even if the caller is cancelled."""
 
     async def connect(

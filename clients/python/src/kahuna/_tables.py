@@ -1,14 +1,13 @@
 """The subset of FlatBuffers that Kahuna's messages use."""
 
 import struct
-from typing import Any, ClassVar, TypeVar, Union
+from typing import Any, ClassVar, Self
 
 from ._errors import InvalidRequest
 
-T = TypeVar("T", bound="Table")
 # A letter of `struct`, "bytes", "pairs", a table, or a vector of the one table in the list.
 # A "struct" consists of ulongs, and only requests have one.
-Shape = Union[str, "type[Table]", "list[type[Table]]"]
+type Shape = str | type[Table] | list[type[Table]]
 
 
 class Table:
@@ -22,7 +21,7 @@ class Table:
         return bytes(out)
 
     @classmethod
-    def decode(cls: type[T], data: bytes) -> T:
+    def decode(cls, data: bytes) -> Self:
         """Raises struct.error if an offset points outside of `data`."""
         return _read_table(cls, data, _follow(data, 0))
 
@@ -98,7 +97,7 @@ def _follow(data: bytes, at: int) -> int:
     return at + _number("I", data, at)
 
 
-def _read_table(kind: type[T], data: bytes, start: int) -> T:
+def _read_table[T: Table](kind: type[T], data: bytes, start: int) -> T:
     vtable = start - _number("i", data, start)
     offsets = struct.unpack_from(f"<{_number('H', data, vtable) // 2 - 2}H", data, vtable + 4)
     table = kind()

@@ -11,13 +11,12 @@ from collections import deque
 from collections.abc import Coroutine
 from contextlib import suppress
 from random import Random, SystemRandom
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 from weakref import WeakSet
 
 from ._runtime import MAIN_THREAD, Signal, Socket, Waker, Work
 
-T = TypeVar("T")
-_SOCKETS: "WeakSet[_Socket]" = WeakSet()
+_SOCKETS: WeakSet[_Socket] = WeakSet()
 _Selector = getattr(selectors, "PollSelector", selectors.SelectSelector)  # these take no descriptor
 _NOT_READY = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 
@@ -32,7 +31,7 @@ if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_close_inherited)
 
 
-def finish(work: Coroutine[Any, Any, T]) -> T:
+def finish[T](work: Coroutine[Any, Any, T]) -> T:
     """Runs a coroutine that never suspends."""
     try:
         work.send(None)
@@ -159,12 +158,12 @@ class Threads:
 
     def spawn_short(self, work: Work, name: str) -> None:
         if not sys.is_finalizing():  # the start of a thread would then wait forever
-            with suppress(RuntimeError):  # Python 3.12 starts no thread in a function of atexit
+            with suppress(RuntimeError):  # the interpreter may refuse new threads as it exits
                 self.spawn(work, name)
                 return
         finish(work())
 
-    async def shield(self, work: Coroutine[Any, Any, T]) -> T:
+    async def shield[T](self, work: Coroutine[Any, Any, T]) -> T:
         return await work
 
     async def connect(

@@ -10,7 +10,7 @@ no snapshots, so each of their reads checks the earlier ones. Contended keys are
 
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from functools import partial
-from typing import Any, Literal, NamedTuple, Protocol, TypeVar
+from typing import Any, Literal, NamedTuple, Protocol
 
 from . import _schema
 from ._claims import QUEUED_READS_MAX, Claims, Range
@@ -32,7 +32,6 @@ from ._values import Entry, bounds_of, check_flags, make_entry, to_bytes
 from ._write_set import WriteSet, entry_after
 
 Isolation = Literal["serializable", "snapshot"]
-T = TypeVar("T")
 ATTEMPT_S_MAX = 300
 URGENT_READS_MAX = 1024
 _CONFLICT = b"\4"  # partition::Verdict; the key follows
@@ -273,7 +272,7 @@ class Transaction:
         self._at, self._restart = FRESH, self._restart._replace(certain=frozenset())
         self._locks_taken += 1
 
-    async def _run_read(self, read: Callable[[], Awaitable[T]]) -> T:
+    async def _run_read[T](self, read: Callable[[], Awaitable[T]]) -> T:
         """Runs a get or a scan. Without a snapshot, concurrent ones wait for it."""
         runtime = self._dispatcher.runtime
         while self._first_read:

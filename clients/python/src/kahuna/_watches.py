@@ -5,7 +5,7 @@ import re
 from collections import deque
 from collections.abc import Generator
 from dataclasses import dataclass, field
-from typing import Any, Literal
+from typing import Any, Literal, Self
 
 from . import _schema
 from ._dispatcher import Dispatcher
@@ -51,23 +51,23 @@ class Watch:
         self._events: deque[Event] = deque()
         self._closed, self._has_begun = dispatcher.runtime.signal(), False
 
-    async def begin(self) -> "Watch":
+    async def begin(self) -> Self:
         """Reports changes from now on. `await` and `async with` call this."""
         if not self._has_begun:
             await self._fetch(0)
             self._has_begun = True
         return self
 
-    def __await__(self) -> Generator[Any, None, "Watch"]:
+    def __await__(self) -> Generator[Any, None, Watch]:
         return self.begin().__await__()
 
-    async def __aenter__(self) -> "Watch":
+    async def __aenter__(self) -> Self:
         return await self.begin()
 
     async def __aexit__(self, *_: object) -> None:
         self.close()
 
-    def __aiter__(self) -> "Watch":
+    def __aiter__(self) -> Self:
         return self
 
     async def __anext__(self) -> Event:

@@ -5,13 +5,12 @@ import os
 from _socket import MSG_PEEK, MSG_WAITALL
 from collections.abc import Callable
 from select import POLLHUP, POLLIN, POLLOUT
-from typing import Any, TypeVar
+from typing import Any
 
 from ._kernel import Machine, Thread, notify
 
 __tracebackhide__ = True
-E = TypeVar("E", bound="Endpoint")
-_endpoints: dict[tuple[int, int], "Endpoint"] = {}
+_endpoints: dict[tuple[int, int], Endpoint] = {}
 
 
 def _identity(descriptor: int) -> tuple[int, int]:
@@ -23,11 +22,11 @@ def _identity(descriptor: int) -> tuple[int, int]:
     return status.st_dev, status.st_ino
 
 
-def endpoint_of(descriptor: int) -> "Endpoint | None":
+def endpoint_of(descriptor: int) -> Endpoint | None:
     return _endpoints.get(_identity(descriptor))
 
 
-def attach(descriptor: int, endpoint: E) -> E:
+def attach[E: Endpoint](descriptor: int, endpoint: E) -> E:
     os.fstat(descriptor)  # a closed socket raises its usual error
     _endpoints[_identity(descriptor)] = endpoint
     return endpoint
@@ -90,7 +89,7 @@ class Endpoint:
     def send(self, thread: Thread, data: bytes) -> int:
         raise OSError(errno.EPIPE, os.strerror(errno.EPIPE))
 
-    def accept(self, thread: Thread, timeout: float | None) -> "Endpoint":
+    def accept(self, thread: Thread, timeout: float | None) -> Endpoint:
         raise OSError(errno.EINVAL, os.strerror(errno.EINVAL))
 
     def end_writes(self) -> None:
@@ -109,7 +108,7 @@ class LocalEndpoint(Endpoint):
     _other: Input
 
     @classmethod
-    def pair(cls, first: Any, second: Any) -> "tuple[LocalEndpoint, LocalEndpoint]":
+    def pair(cls, first: Any, second: Any) -> tuple[LocalEndpoint, LocalEndpoint]:
         one, other = cls(first, second), cls(second, first)
         one._other, other._other = other._input, one._input
         return one, other

@@ -17,7 +17,7 @@ _CHAIN_MAX = 10
 
 class PackedError:
     def __init__(self, error: BaseException, depth: int = 0) -> None:
-        def pack(other: BaseException | None) -> "PackedError | None":
+        def pack(other: BaseException | None) -> PackedError | None:
             return PackedError(other, depth + 1) if other and depth < _CHAIN_MAX else None
 
         # A class from before the fork has the same address in both processes.
@@ -27,8 +27,8 @@ class PackedError:
         self._attributes = {name: _dump(value) for name, value in vars(error).items()}
         self._cause = pack(error.__cause__)
         self._context = None if error.__suppress_context__ else pack(error.__context__)
-        is_group = any(name == "BaseExceptionGroup" for _, name in self._classes)
-        self._group = [PackedError(each, depth + 1) for each in error.args[1]] if is_group else []
+        group = error.exceptions if isinstance(error, BaseExceptionGroup) else ()
+        self._group = [PackedError(each, depth + 1) for each in group]
         self._frames = [
             (frame.f_code.co_filename, frame.f_code.co_name, frame.f_code.co_firstlineno, line or 1)
             for frame, line in traceback.walk_tb(error.__traceback__)
@@ -85,7 +85,8 @@ def _load(data: bytes) -> Any:
 
 def _subclasses(kind: type) -> Iterator[type]:
     yield kind
-    for each in type.__subclasses__(kind):
+    children: list[type] = type.__subclasses__(kind)
+    for each in children:
         yield from _subclasses(each)
 
 

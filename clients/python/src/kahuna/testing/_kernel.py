@@ -38,13 +38,13 @@ _acquire, _release = LockType.acquire, LockType.release
 
 
 class _Local(threading.local):
-    thread: "Thread | None" = None
+    thread: Thread | None = None
 
 
 local = _Local()
 
 
-def current() -> "Thread":
+def current() -> Thread:
     if not local.thread:
         raise SimulationError("use the simulation only inside its test and its processes")
     return local.thread
@@ -125,7 +125,7 @@ on_switch: list[Callable[[Machine, Machine], None]] = []  # from one machine's t
 
 
 class Thread:
-    def __init__(self, kernel: "Kernel", machine: Machine, number: int) -> None:
+    def __init__(self, kernel: Kernel, machine: Machine, number: int) -> None:
         self.kernel, self.machine, self.number = kernel, machine, number  # 0 runs the test
         self.turn = allocate_lock()  # released when the thread may run
         _acquire(self.turn)
@@ -140,13 +140,13 @@ class Thread:
         self.holds: dict[object, Callable[[Any], None]] = {}  # locks, and how to release each
 
     def wait(
-        self, holds: Callable[[], object], waiters: "list[Thread]", timeout: float | None = None
+        self, holds: Callable[[], object], waiters: list[Thread], timeout: float | None = None
     ) -> bool:
         """The code that changes the condition must pass `waiters` to notify()."""
         return self.wait_for_any(holds, [waiters], timeout)
 
     def wait_for_any(
-        self, holds: Callable[[], object], lists: "list[list[Thread]]", timeout: float | None
+        self, holds: Callable[[], object], lists: list[list[Thread]], timeout: float | None
     ) -> bool:
         deadline = None if timeout is None else self.machine.monotonic_ns + nanoseconds(timeout)
         for waiters in lists:

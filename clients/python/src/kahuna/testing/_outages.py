@@ -5,7 +5,6 @@ and of Kahuna's client, and those of no other library.
 """
 
 import asyncio
-import concurrent.futures
 import enum
 import re
 import sys
@@ -20,8 +19,6 @@ _OUTAGES = (
     ConnectionError,
     TimeoutError,
     asyncio.IncompleteReadError,
-    asyncio.TimeoutError,
-    concurrent.futures.TimeoutError,
     _errors.Compacted,
     _errors.Conflict,
     _errors.LeaseLost,
@@ -127,7 +124,7 @@ def is_outage(error: BaseException, exchanges: Exchanges, depth: int = 0) -> boo
         return False
     if isinstance(group := getattr(error, "exceptions", None), tuple) and group:
         return all(is_outage(each, exchanges, depth + 1) for each in group)
-    if isinstance(error, _OUTAGES) or _MARK in vars(error) or _is_write_after_reset(error):
+    if isinstance(error, _OUTAGES) or _MARK in vars(error):
         return True
     if type(error) in (Exception, RuntimeError):  # a small library has no class of its own
         return exchanges.explain(error, by_own_call=True)
@@ -147,15 +144,3 @@ def _wrapped_context(error: BaseException) -> BaseException | None:
     is_raised_by_library = bool(frames) and is_library(frames[-1].f_code.co_filename)
     is_caught_by_library = is_library(context.__traceback__.tb_frame.f_code.co_filename)
     return context if is_caught_by_library or not is_raised_by_library else None
-
-
-def _is_write_after_reset(error: BaseException) -> bool:
-    """In Python 3.13.5, asyncio's writelines() reports a lost connection with a TypeError."""
-    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
-    return (
-        isinstance(error, TypeError)
-        and bool(frames)
-        and frames[-1].f_globals.get("__name__") == "asyncio.selector_events"
-        and frames[-1].f_code.co_name == "writelines"
-        and frames[-1].f_locals["self"].is_closing()
-    )

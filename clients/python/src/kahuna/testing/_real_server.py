@@ -6,7 +6,7 @@ import subprocess
 import tempfile
 import time
 from contextlib import ExitStack, suppress
-from typing import Any
+from typing import Any, Self
 
 from .. import aio
 from .._blocking import Client
@@ -71,7 +71,7 @@ class Server:
             if self._process.returncode is None:
                 self._process.communicate(b"\n")
 
-    def __enter__(self) -> "Server":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:

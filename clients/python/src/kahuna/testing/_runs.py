@@ -164,7 +164,7 @@ class _Run:
         for name in "stdout", "stderr":
             try:
                 getattr(sys, name).fileno()
-            except (OSError, AttributeError):
+            except OSError, AttributeError:
                 setattr(sys, name, self._printed.setdefault(name, io.StringIO()))
 
     def _check_progress(self, *_: object) -> None:

@@ -72,10 +72,8 @@ def _replay(driver: Driver, options: list[str], token: str, name: str) -> Outcom
         return outcome
     report = "\n" + outcome.text.partition("\n")[2].strip()
     report += "".join(f"\nWarning: {text}." for text in sorted(outcome.warnings))
-    if add_note := getattr(outcome.failure, "add_note", None):
-        add_note(report)
-        raise outcome.failure
-    raise AssertionError(outcome.text) from outcome.failure  # Python 3.10
+    outcome.failure.add_note(report)
+    raise outcome.failure
 
 
 def conclude(outcome: Outcome) -> None:

@@ -32,7 +32,7 @@ class _LinkEndpoint(Endpoint):
 
 
 class _ServerEnd(Connection):
-    def __init__(self, kernel: Kernel, listener: "Listener", endpoint: _LinkEndpoint) -> None:
+    def __init__(self, kernel: Kernel, listener: Listener, endpoint: _LinkEndpoint) -> None:
         super().__init__(kernel, listener.host, endpoint.waiters)
         self._waiting = [(listener, endpoint)]  # until the connection is established
 

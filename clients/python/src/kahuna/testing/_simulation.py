@@ -24,7 +24,7 @@ _SPARED, _NO_CRASH = 1, 2
 class _Done:
     """The call has done its work already. A coroutine may await it or not."""
 
-    def __await__(self) -> Generator[Any, None, None]:
+    def __await__(self) -> Generator[Any]:
         yield from ()
 
 
@@ -135,7 +135,7 @@ class Simulation:
                 reads = current().machine.hidden_calls = []
                 try:
                     self._check(db, check)
-                except (Unavailable, Conflict):
+                except Unavailable, Conflict:
                     pass
                 except Exception:
                     self.note(f"this check began {self.now - began:.4f} s ago")
@@ -303,7 +303,7 @@ class Simulation:
         self._end(machine, process)
         current().wait(lambda: False, [])
 
-    def _test(self, test: Callable[["Simulation"], None]) -> None:
+    def _test(self, test: Callable[[Simulation], None]) -> None:
         with suppress(Unwind):
             try:
                 test(self)
@@ -312,7 +312,7 @@ class Simulation:
                 for refusal in self._kernel.pending_refusals.values():
                     raise refusal
                 self._kernel.machine.command("done")
-            except (Unwind, KeyboardInterrupt):
+            except Unwind, KeyboardInterrupt:
                 raise
             except BaseException as error:  # noqa: BLE001
                 self._kernel.fail(error)
@@ -340,7 +340,7 @@ def _wants_client(function: Callable[..., Any], count: int) -> bool:
 def _accepts(function: Callable[..., Any], count: int) -> bool:
     try:
         inspect.signature(function).bind(*range(count))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return False
     return True
 

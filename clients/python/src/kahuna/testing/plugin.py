@@ -9,7 +9,7 @@ import os
 import sys
 import traceback
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, nullcontext, suppress
+from contextlib import AbstractContextManager, nullcontext
 from typing import Any
 
 from ._fixtures import refusing_real_data
@@ -56,11 +56,10 @@ def _options_to_repeat(config: Any) -> list[str]:
     given = [(flag, vars(config.option).get(name)) for name, flag in names.items()]
     given += [("-o", each) for each in vars(config.option).get("override_ini") or ()]
     given += [("-p", each) for each in config.option.plugins]
-    with suppress(ValueError):  # pytest 6 has no pythonpath
-        is_module = sys.argv[0].endswith("__main__.py")  # by `python -m pytest`
-        if is_module and not config.getini("pythonpath"):
-            folder = os.path.relpath(config.invocation_params.dir, config.rootpath)
-            given.append(("-o", f"pythonpath={folder}"))
+    is_module = sys.argv[0].endswith("__main__.py")  # by `python -m pytest`
+    if is_module and not config.getini("pythonpath"):
+        folder = os.path.relpath(config.invocation_params.dir, config.rootpath)
+        given.append(("-o", f"pythonpath={folder}"))
     return [word for flag, value in given if value for word in (flag, str(value))]
 
 
@@ -127,9 +126,7 @@ class _Progress:
 
 
 def _test_id(item: Any) -> str:
-    path = os.path.relpath(
-        getattr(item, "path", None) or item.fspath, item.config.invocation_params.dir
-    )
+    path = os.path.relpath(item.path, item.config.invocation_params.dir)
     return f"{path}::{item.nodeid.partition('::')[2]}"
 
 

@@ -49,7 +49,7 @@ def _databases_of(connection: Any) -> dict[str, files.Database]:
     if is_open and not any(paths.values()):
         _query(connection, "PRAGMA defer_foreign_keys = OFF")
         _query(connection, "COMMIT")
-    serialize = getattr(native.Connection, "serialize", None) if is_open else None  # Python 3.11
+    serialize = native.Connection.serialize if is_open else None
     return {
         schema: files.of_file(path, content=serialize and serialize(connection, name=schema))
         if path

@@ -13,8 +13,8 @@ from . import native
 
 _MARK_MIN = 1 << 30  # as a cache_size, which the connections of a shared cache have in common
 _numbers = itertools.count(1)
-by_path: dict[str, "Database"] = {}  # the path of the real file, or of the copy itself
-_by_memory: dict[int, "Database"] = {}  # by mark
+by_path: dict[str, Database] = {}  # the path of the real file, or of the copy itself
+_by_memory: dict[int, Database] = {}  # by mark
 _shared_caches: dict[str, sqlite3.Connection] = {}  # by name
 
 
@@ -24,7 +24,7 @@ class Database:
     def __init__(self) -> None:
         self.path = os.path.join(current().kernel.options.folder, f"{next(_numbers)}.db")
 
-    def open(self) -> "Database":
+    def open(self) -> Database:
         """The log stays open, so that no connection has to recover or remove it."""
         self._keeper = native.connect(self.path)
         native.query(self._keeper, "PRAGMA synchronous = OFF")

@@ -29,7 +29,7 @@ locks = _Locks()
 
 
 class Handle(native.Connection):
-    def __init__(self, machine: Machine, shared: "Shared") -> None:
+    def __init__(self, machine: Machine, shared: Shared) -> None:
         self._machine = machine
         path = shared.target.database.path
         super().__init__(

@@ -93,7 +93,7 @@ def _take_write_lock(handle: Handle) -> None:
     """FOR UPDATE locks the whole database. Outside of a transaction its lock ends at once."""
     if handle.in_transaction:
         native.query(handle, "PRAGMA incremental_vacuum")  # a write that changes nothing
-    elif handle.isolation_level is not None and getattr(handle, "autocommit", None) is not True:
+    elif handle.isolation_level is not None and handle.autocommit is not True:
         native.query(handle, "BEGIN IMMEDIATE")
     handle.has_write_lock = handle.in_transaction
 
@@ -231,7 +231,7 @@ def execute_script(thread: Thread, shared: Shared, script: str) -> Result:
 
 def end_transaction(thread: Thread, shared: Shared, method: str) -> None:
     handle = shared.handle(thread.machine)
-    if not handle.in_transaction or getattr(handle, "autocommit", None) is True:
+    if not handle.in_transaction or handle.autocommit is True:
         getattr(handle, method)()
         return
     with _step(thread, method.upper(), method.upper, _READ):

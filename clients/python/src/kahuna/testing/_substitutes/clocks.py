@@ -84,4 +84,4 @@ def _now(thread: Thread, original: Any, cls: Any, tz: datetime.tzinfo | None = N
 
 @replaces(datetime.datetime, "utcnow")
 def _utcnow(thread: Thread, original: Any, cls: Any) -> Any:
-    return _now(thread, original, cls, datetime.timezone.utc).replace(tzinfo=None)
+    return _now(thread, original, cls, datetime.UTC).replace(tzinfo=None)

@@ -31,7 +31,7 @@ _SETTINGS = (
     *("set_authorizer", "set_progress_handler", "set_trace_callback", "setconfig", "setlimit"),
     *("enable_load_extension", "load_extension"),
 )
-_shared: "weakref.WeakValueDictionary[int, Shared]" = weakref.WeakValueDictionary()  # by id
+_shared: weakref.WeakValueDictionary[int, Shared] = weakref.WeakValueDictionary()  # by id
 _of_earlier: list[Shared] = []
 prepares(earlier.find)
 
@@ -155,7 +155,7 @@ class _CursorState:
         return self.results[thread.machine]
 
 
-_cursors: "weakref.WeakKeyDictionary[sqlite3.Cursor, _CursorState]" = weakref.WeakKeyDictionary()
+_cursors: weakref.WeakKeyDictionary[sqlite3.Cursor, _CursorState] = weakref.WeakKeyDictionary()
 
 
 def _state_of(cursor: sqlite3.Cursor) -> _CursorState:

@@ -19,7 +19,6 @@ from .patching import replaces
 __tracebackhide__ = True
 _Loop = asyncio.BaseEventLoop
 _call_threadsafe = _Loop.call_soon_threadsafe
-_Policy = vars(events).get("BaseDefaultEventLoopPolicy", object)
 
 
 @replaces(events, "_set_running_loop")
@@ -32,14 +31,6 @@ def _enter_loop(thread: Thread, original: Any, loop: Any) -> None:
         )
     thread.loop = loop
     original(loop)
-
-
-@replaces(_Policy, "get_event_loop")
-def _get_event_loop(_: Thread, original: Any, policy: Any) -> Any:
-    """A process stands for a main thread, which gets a loop on demand."""
-    if not policy._local._set_called:
-        policy.set_event_loop(policy.new_event_loop())
-    return original(policy)
 
 
 @replaces(_Loop, "_call_soon", "call_soon_threadsafe")

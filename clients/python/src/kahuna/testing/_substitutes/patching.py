@@ -13,13 +13,12 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from types import BuiltinFunctionType, ClassMethodDescriptorType, FrameType, ModuleType
-from typing import Any, TypeVar
+from typing import Any
 
 from .._failures import SimulationError
 from .._kernel import local
 
 __tracebackhide__ = True
-F = TypeVar("F", bound=Callable[..., Any])
 _TAKES_ANY_ARGUMENTS, _IMMUTABLE = 0x3, 0x100  # flags of a PyMethodDef, and of a type
 # Words behind the header of a PyCFunctionObject, and of a PyTypeObject.
 _DEFINITION, _SELF, _VECTORCALL = 0, 1, 4
@@ -40,10 +39,12 @@ class _Definition(ctypes.Structure):
     )
 
 
-def replaces(owner: Any, *names: str, always: bool = False) -> Callable[[F], F]:
+def replaces[F: Callable[..., Any]](
+    owner: Any, *names: str, always: bool = False
+) -> Callable[[F], F]:
     """Simulated threads call `substitute(thread, original, ...)`, and others call the original.
 
-    `owner` is a module or a class. A name that this version of Python lacks is left out.
+    `owner` is a module or a class. A name that this build of Python lacks is left out.
     With `always`, all threads call `substitute(...)` directly, which is faster.
     """
 
@@ -76,7 +77,7 @@ def replace_attribute(
     _preparations.append(lambda _: _set_method(owner, name, property(read, write)))
 
 
-def adapts(*names: str) -> Callable[[F], F]:
+def adapts[F: Callable[..., Any]](*names: str) -> Callable[[F], F]:
     """The function gets each of these modules of libraries, as soon as it is loaded."""
 
     def register(adapter: F) -> F:
@@ -122,9 +123,7 @@ def check_interpreter() -> None:
         or _words(list)[_TYPE_FLAGS] != list.__flags__
         or _words(list)[_TYPE_BASES] != id(list.__bases__)
     ):
-        raise SimulationError(
-            f"Python {sys.version} cannot be simulated; use CPython 3.10 or later"
-        )
+        raise SimulationError(f"Python {sys.version} cannot be simulated; use CPython 3.15")
 
 
 def install() -> None:
@@ -166,7 +165,7 @@ def _set_method(kind: type, name: str, method: object) -> None:
     _words(kind)[_TYPE_FLAGS] &= ~_IMMUTABLE
     if name == "__init__":
         _words(kind)[_TYPE_VECTORCALL] = 0
-    # From Python 3.12 on, setattr() misses the dictionary of a built-in class. It sets the slots.
+    # setattr() misses the dictionary of a built-in class. It sets the slots.
     gc.get_referents(vars(kind))[0][name] = method
     setattr(kind, name, method)
 

@@ -6,7 +6,6 @@ process that replays a failure. Sets of numbers keep their order.
 
 import enum
 import gc
-import sys
 import weakref
 from collections.abc import Iterator
 from typing import Any
@@ -132,7 +131,8 @@ def _pop(thread: Thread, original: Any, members: set[Any]) -> Any:
 
 
 @replaces(dict, "fromkeys")
-@replaces(list, *(("__init__", "extend") if sys.version_info >= (3, 13) else ()))
+@replaces(frozendict, "fromkeys")
+@replaces(list, "__init__", "extend")
 def _take(_: Thread, original: Any, self: Any, *args: Any) -> Any:
     """These read a set's table without an iterator."""
     if args and type(args[0]) in _SETS:

@@ -137,7 +137,7 @@ class EarlierThreads:
     others: list[str] = field(default_factory=list)  # their places
 
     @classmethod
-    def find(cls) -> "EarlierThreads":
+    def find(cls) -> EarlierThreads:
         found, frames = cls(), sys._current_frames()
         for real in threading.enumerate():
             if real is threading.current_thread() or real.ident not in frames:
