@@ -1,4 +1,4 @@
-"""redis-py 6 sends a command again when its connection breaks, so one INCR can count twice.
+"""redis-py sends a command again when its connection breaks, so one INCR can count twice.
 
 Kahuna's client also sends `add` again, but with a request id that the cluster applies once.
 """

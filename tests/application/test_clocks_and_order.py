@@ -45,6 +45,8 @@ SOURCES = [
     secrets.token_hex,
     uuid.uuid1,
     uuid.uuid4,
+    uuid.uuid6,
+    uuid.uuid7,
 ]
 
 
@@ -84,6 +86,21 @@ def test_random_numbers_differ_by_seed_and_process_and_repeat():
     assert all(len(set(column)) == 4 for column in zip(*first))
 
 
+def test_an_earlier_uuid_does_not_move_the_time_of_later_ones(monkeypatch):
+    """The module remembers its last time, and the real clock can be ahead of the simulated one."""
+
+    def draw():
+        return [source() for source in (uuid.uuid1, uuid.uuid6, uuid.uuid7)]
+
+    first = results_of(draw)
+    for name in "_last_timestamp", "_last_timestamp_v6", "_last_timestamp_v7":
+        monkeypatch.setattr(uuid, name, None)
+    with monkeypatch.context() as later:
+        later.setattr(time, "time_ns", lambda: 2**62)
+        draw()
+    assert results_of(draw) == first
+
+
 def test_a_generator_keeps_the_seed_that_the_application_gave():
     seeded = random.Random(7)
 
@@ -118,8 +135,9 @@ def work():
     objects = EARLY, set(late), weakref.WeakSet(late), set(Kind), {Key(name) for name in NAMES}
     with ThreadPoolExecutor(3) as pool:
         done = [each.result() for each in wait([pool.submit(str, n) for n in range(9)]).done]
-    return (list(NAMES), ",".join(frozenset(NAMES)), dict.fromkeys(NAMES), [rest.pop() for _ in NAMES],
-            tuple({(name, None) for name in NAMES}), [[each.name for each in some] for some in objects], done)
+    return (list(NAMES), ",".join(frozenset(NAMES)), dict.fromkeys(NAMES), frozendict.fromkeys(NAMES),
+            [rest.pop() for _ in NAMES], tuple({(name, None) for name in NAMES}),
+            [[each.name for each in some] for some in objects], done)
 for result in results_of(work, seeds=2):
     print("orders", result)
 """

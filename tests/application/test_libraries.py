@@ -102,7 +102,7 @@ def test_a_busy_process_holds_no_worker_of_another():
 
 @pytest.mark.parametrize("kind", [redis.ConnectionPool, redis.BlockingConnectionPool])
 def test_each_process_has_all_connections_of_a_pool(kind):
-    cache = redis.Redis(connection_pool=kind(max_connections=1))
+    cache = redis.Redis(connection_pool=kind(max_connections=1, socket_timeout=None))
     assert results_of(lambda: cache.blpop("jobs", 30), copies=3) == [None] * 3
 
 

@@ -136,6 +136,21 @@ def test_load_gives_each_process_its_own_globals(sim, package):
     assert [each.result for each in processes] == [[1, 2], [1, 2]]
 
 
+@pytest.mark.parametrize("line", ["lazy from . import state", "lazy import visits.state as state"])
+def test_a_lazy_import_finds_the_copy_of_its_process(package, tmp_path, line):
+    (tmp_path / "visits/late.py").write_text(
+        f"{line}\ndef visit():\n    state.seen.append(1)\n    return len(state.seen)\n"
+    )
+
+    @simulate(seeds=1, faults=False)
+    def test(sim):
+        processes = [sim.spawn(lambda: [sim.load("visits.late").visit() for _ in range(2)]) for _ in range(2)]
+        sim.run()
+        assert [each.result for each in processes] == [[1, 2], [1, 2]]
+
+    test()
+
+
 @simulate(seeds=10, faults="app-crash")
 def test_no_crash_interrupts_an_import(sim, package):
     for _ in range(3):

@@ -70,6 +70,15 @@ def test_a_pipe_wakes_its_reader():
     assert results_of(work) == [b"x"]
 
 
+def test_a_read_into_a_buffer_waits_for_its_pipe():
+    def work():
+        (reader, writer), buffer = os.pipe(), bytearray(4)
+        threading.Timer(30, os.write, [writer, b"xy"]).start()
+        return os.readinto(reader, buffer), buffer
+
+    assert results_of(work) == [(2, b"xy\0\0")]
+
+
 @simulate(seeds=2, faults=False, hosts={"payments:80": "localhost:9000"})
 def test_processes_reach_a_server_that_the_test_starts(sim):
     class Handler(http.server.BaseHTTPRequestHandler):

@@ -11,8 +11,11 @@ import redis
 import redis_lock
 from failures import failure_of, run_alone
 from kahuna.testing import _settings, simulate
+from redis.backoff import ExponentialWithJitterBackoff
+from redis.retry import Retry
 
-CACHE = redis.Redis(socket_timeout=2)
+# The default of 10 retries would outlast a cut of 100 s, and hide its error.
+CACHE = redis.Redis(socket_timeout=2, retry=Retry(ExponentialWithJitterBackoff(base=1, cap=10), 3))
 LOCKS = {
     "redis-py": lambda: CACHE.lock("l", timeout=5, blocking_timeout=3),
     "python-redis-lock": lambda: redis_lock.Lock(redis.Redis(), "l", expire=5),

@@ -45,6 +45,7 @@ def _set(thread: Thread, original: Any, self: Any, value: Any = None) -> None:
 def _prepare(objects: list[Any]) -> None:
     # uuid1() then uses Python's clock, and reads no hardware address.
     vars(uuid).update(_generate_time_safe=None, _last_timestamp=None, _node=1 << 40)
+    vars(uuid).update(_last_timestamp_v6=None, _last_timestamp_v7=None)
     if numpy := sys.modules.get("numpy.random"):
         found = [each for each in objects if issubclass(type(each), numpy.BitGenerator)]
         seeds = [getattr(each._seed_seq, "entropy", None) for each in found]

@@ -42,6 +42,8 @@ _PROC_FILES = {
     "self/status": f"Name:\tpython\nTgid:\t1\nVmRSS:\t{_PROCESS_KIB} kB\nThreads:\t1\n",
 }
 _PROC_PATH = re.compile(r"/proc/(self/|\d{7,}/)?(\w+)")
+_LIBC = ctypes.CDLL(None)  # a portable build of Python, as from uv, has no os.memfd_create()
+_CLOSE_ON_EXEC = 1
 
 
 @replaces(os, "uname")
@@ -108,7 +110,7 @@ def _open(_: Thread, original: Any, file: Any, *args: Any, **kwargs: Any) -> Any
     path = os.fspath(file) if isinstance(file, os.PathLike) else file
     found = isinstance(path, str) and _PROC_PATH.fullmatch(path)
     if found and (text := _PROC_FILES.get(("self/" if found[1] else "") + found[2])):
-        file = os.memfd_create("proc")
+        file = _LIBC.memfd_create(b"proc", _CLOSE_ON_EXEC)
         os.pwrite(file, text.encode(), 0)
     return original(file, *args, **kwargs)
 

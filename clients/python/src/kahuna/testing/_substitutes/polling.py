@@ -109,6 +109,14 @@ def _read(thread: Thread, original: Callable[..., bytes], descriptor: int, size:
     return original(descriptor, size)
 
 
+@replaces(os, "readinto")
+def _read_into(_: Thread, __: Any, descriptor: int, buffer: Any) -> int:
+    with memoryview(buffer).cast("B") as view:
+        data = os.read(descriptor, len(view))
+        view[: len(data)] = data
+    return len(data)
+
+
 @replaces(os, "write")
 def _write(thread: Thread, original: Callable[..., int], descriptor: int, data: Any) -> int:
     if endpoint := endpoint_of(descriptor):
