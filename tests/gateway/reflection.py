@@ -14,7 +14,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import TIMEOUT_S, Cluster, until
 from harness.packages import Missing, python_packages
 
-PACKAGES = "grpcio==1.85.1", "grpcio-reflection==1.85.1", "grpcio-health-checking==1.85.1", "protobuf==7.36.2"
+PACKAGES = "grpcio==1.86.1", "grpcio-reflection==1.86.1", "grpcio-health-checking==1.86.1", "protobuf==7.37.1"
 try:
     sys.path.insert(0, str(python_packages(pathlib.Path(sys.argv[2]), *PACKAGES)))
 except Missing as why:

@@ -24,7 +24,7 @@ from harness import Cluster, Process, run
 from harness.packages import Missing, install, npm_packages, once, python_packages
 
 HERE = pathlib.Path(__file__).resolve().parent
-REDIS_PY = "redis==8.1.0"
+REDIS_PY = "redis==8.2.1"
 QUICK_JVM = "-XX:TieredStopAtLevel=1"  # short programs do not repay the optimizing compiler
 CLIENT_TIMEOUT_S = 900
 
@@ -123,7 +123,7 @@ CLIENTS = {
     "redis-cli": redis_cli,
     "redis-py": python("redis_py.py"),
     "Flask-Limiter": python("python/limiter.py", "Flask-Limiter==4.1.1", "limits==5.8.0", "Flask==3.1.3"),
-    "django-redis": python("python/cache.py", "django-redis==7.0.0", "Django==5.2.20"),
+    "django-redis": python("python/cache.py", "django-redis==7.0.0", "Django==6.1.4"),
     "python-redis-lock, pottery": python("python/locks.py", "python-redis-lock==4.0.1", "pottery==3.0.1"),
     "Celery": python("python/celery_tasks.py", "celery==5.7.0", "kombu==5.7.0"),
     "Dramatiq": python("python/dramatiq_actors.py", "dramatiq==2.2.1"),

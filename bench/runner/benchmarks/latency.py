@@ -50,7 +50,7 @@ def measure(bench: Bench) -> None:
     given = bench.options
     if not given.chart.parent.is_dir():
         raise options.Failure(f"--chart {given.chart}: name a file in a directory that exists")
-    sys.path.insert(0, str(python_packages(options.BUILD / "bench/packages", "matplotlib==3.10.7")))
+    sys.path.insert(0, str(python_packages(options.BUILD / "bench/packages", "matplotlib==3.11.2")))
     importlib.import_module("matplotlib").rcParams.update({"svg.fonttype": "none", "svg.hashsalt": "kahuna"})
     chart = importlib.import_module("matplotlib.figure").Figure(figsize=(10, 4), layout="constrained")
     etcd_load_program(given)
