@@ -16,7 +16,7 @@ def orders():
     """As in TestCase, the data is from before the test, and from an open transaction."""
     from checkout.models import Order
 
-    django.db.connection.creation.create_test_db(verbosity=0, serialize=False)
+    django.db.connection.creation.create_test_db(verbosity=0)
     with transaction.atomic():
         Order.objects.create(cents=0)
         yield Order.objects
