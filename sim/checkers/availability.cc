@@ -140,13 +140,15 @@ struct Exemption {
   std::string_view limit;
   bool (*explains)(const Failure&);
 };
-// The first four are no failures of the cluster: the state of the data makes the request invalid.
+// The first five are no failures of the cluster: the state of the data makes the request invalid.
 constexpr std::array kExemptions{
     Exemption{"ended lease",
               [](const Failure& f) {
                 return f.is(ErrorCode::kInvalid) && f.says("lease") && f.says("has ended");
               }},
     Exemption{"no integer", [](const Failure& f) { return f.says("is not an integer"); }},
+    Exemption{"no string",
+              [](const Failure& f) { return f.is(Api::kHttp) && f.says("' is a collection"); }},
     Exemption{"leased source", [](const Failure& f) { return f.says("belongs to a lease"); }},
     Exemption{"quota", [](const Failure& f) { return f.period.has_quotas && f.says("quota"); }},
     Exemption{"session lock", meets_the_lock_of_a_session},

@@ -87,7 +87,7 @@ class Transaction {
   }
 
  private:
-  enum class Written : uint8_t { kNothing, kTtl, kValue };
+  enum class Written : uint8_t { kNothing, kTtl, kValue, kRecreated };
 
   void expect(bool is_right, std::string_view part, size_t key) {
     if (!is_right && !mismatch_) mismatch_ = {part, key, comparisons_};
@@ -152,7 +152,8 @@ class Transaction {
   }
 
   Record& write(size_t key, Type type) {
-    written_[key] = Written::kValue;
+    const bool was_removed = written_[key] >= Written::kValue && !records_[key].exists();
+    written_[key] = std::max(written_[key], was_removed ? Written::kRecreated : Written::kValue);
     records_[key].type = type;
     return records_[key];
   }
@@ -218,7 +219,9 @@ class Transaction {
   void commit(size_t key) {
     Record& record = records_[key];
     const Record& before = before_[key];
-    if (written_[key] == Written::kNothing || (!record.exists() && !before.exists())) return;
+    const bool is_fleeting = !record.exists() && !before.exists();
+    const bool is_of_redis = call_.may_share_commit;
+    if (written_[key] == Written::kNothing || (is_fleeting && !is_of_redis)) return;
     record.version = 0;
     record.is_expired = false;
     if (written_[key] == Written::kTtl) {
@@ -232,12 +235,20 @@ class Transaction {
     if (!may_join) {
       record.was_absent = !before.exists();
       record.watches_of_absence = record.was_absent && call_.may_be_older ? record.watches : 0;
-      ++record.revision_min;
-    } else if (record.was_absent) {
-      // An older member writes nothing if a shared commit creates a key and deletes it again.
-      record.revision_min += int{record.exists()} - int{before.exists()};
     }
-    ++record.revision_max;
+    // A commit that creates a key and deletes it writes both, or nothing on an older member.
+    const auto revisions_of_new_key = [&](bool exists) {
+      if (exists) return 1;
+      return call_.may_be_older ? 0 : 2;
+    };
+    if (!may_join)
+      record.revision_min += record.was_absent ? revisions_of_new_key(record.exists()) : 1;
+    else if (record.was_absent)
+      record.revision_min +=
+          revisions_of_new_key(record.exists()) - revisions_of_new_key(before.exists());
+    const bool is_replaced =
+        is_of_redis && before.exists() && written_[key] == Written::kRecreated;
+    record.revision_max += is_fleeting || is_replaced ? 2 : 1;
     record.watches = record.exists() ? 0 : record.watches_of_absence;
     record.open_commit_end = call_.may_share_commit ? call_.ended : 0;
   }

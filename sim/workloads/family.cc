@@ -14,8 +14,8 @@ Operation Generator::operation(std::string_view key, uint64_t arrival, Function 
 
 void Generator::read(std::string_view key, Issuer::Done done) {
   const OperationNumber number = issuer_.begin(operation(key, kNoArrival, Function::kRead));
-  const auto to_reply = [](const auto& found) { return Reply{.done = found.has_value()}; };
-  issuer_.client().get(key, std::nullopt, record(number, to_reply, std::move(done)));
+  const auto to_reply = [](const client::ExistsReply& found) { return Reply{.done = found.exists}; };
+  issuer_.client().exists(key, std::nullopt, record(number, to_reply, std::move(done)));
 }
 
 Reply reply_of(const client::WriteReply& from) {

@@ -39,7 +39,6 @@ std::optional<std::string> DowntimeChecker::on_apply(const raft::Entry& entry, D
       proposed - Duration::millis(static_cast<int64_t>(state.key_time(state.log_time()).value()));
   if (group.lag_max && lag + kRounding < *group.lag_max)
     return violation("key time has gained " + to_string(*group.lag_max - lag));
-  group.lag_max = std::max(group.lag_max.value_or(lag), lag);
 
   const auto report = command->kind == partition::kExpire
                           ? partition::ClockReport::decode(command->value)
@@ -53,6 +52,9 @@ std::optional<std::string> DowntimeChecker::on_apply(const raft::Entry& entry, D
     group.term = entry.term;
     group.report = *report;
   }
+  // A stamp may precede the term's report, which then counts the downtime. It sets no deadline.
+  if (group.term == entry.term || entry.level < kDowntimeLevel)
+    group.lag_max = std::max(group.lag_max.value_or(lag), lag);
   if (group.term == entry.term) {
     group.lag = lag;
     group.proposed = proposed;
