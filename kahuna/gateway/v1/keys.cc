@@ -75,7 +75,7 @@ Outcome put_key(Call& call) {
   ASSIGN_OR_RETURN(options.ttl, in.ttl());
   ASSIGN_OR_RETURN(options.conditions, conditions_in(in));
   options.conditions.if_absent = in.flag("if_absent");
-  options.conditions.if_exists = in.flag("if_exists");
+  options.conditions.if_exists = in.flag("if_exists") || in.has("if_value");
   if (in.flag("if_absent") && (in.flag("if_exists") || in.has("if_value") || in.has("if_revision")))
     return refuse(Code::kInvalidArgument, "if_absent excludes the other conditions");
   std::optional<uint64_t> lease;
