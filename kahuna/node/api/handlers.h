@@ -57,11 +57,11 @@ enum class Sender : uint8_t { kClient, kNode, kOtherNode };  // kClient includes
 enum class Effect : uint8_t {
   kReads,   // the response needs room at its responder
   kWrites,  // a lost response means an unknown outcome
-  kControls
+  kControls  // the response is small, and is sent also to a responder without room
 };
 
 struct Handler {
-  // For a kind of partition/state/kinds.cc, its row replaces these six.
+  // For a kind of partition/state/kinds.cc, its row replaces these six, except for Effect::kControls.
   std::string_view name = "other";  // in metrics and the audit log
   partition::Permission permission = partition::Permission::kUnset;
   Place runs_on = Place::kKeyLeader;
@@ -106,6 +106,10 @@ class Handlers {
   // Null: there is none.
   const Handler* find(partition::CommandKind kind) const {
     return table_[static_cast<uint8_t>(kind)].get();
+  }
+
+  bool controls(partition::CommandKind kind) const {
+    return find(kind) && find(kind)->effect == Effect::kControls;
   }
 
   // These three consult both tables. An unknown kind is "other", reads, and needs admin.

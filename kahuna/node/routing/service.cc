@@ -586,8 +586,7 @@ void Service::finish_remote(Token token, Response&& response) {
   const Pending& pending = *pending_.find(token);
   // A handler without a deadline responds without a check for room, also on its own loop.
   const Handler* handler = pending.handler;
-  const bool reads = !pending.writes && !(handler && (handler->effect == Effect::kControls ||
-                                                      (!handler->has_deadline && !pending.forwarded_to)));
+  const bool reads = !pending.writes && !(handler && !handler->has_deadline && !pending.forwarded_to);
   reads ? finish_read(token, std::move(response)) : finish(token, std::move(response));
 }
 
@@ -631,6 +630,7 @@ void Service::on_write(Token token, Result<partition::Reply>&& reply) {
 Result<> Service::admit(Token token, size_t bytes) {
   Pending* pending = pending_.find(token);
   if (!pending) return fail(ErrorCode::kTimeout, "the request was abandoned");
+  if (handlers_.controls(pending->kind)) return {};
   Result<> admitted = pending->origin.asker->admit_answer(bytes);
   if (!admitted) SOMETIMES(read_refused_for_unsent_answers);
   return admitted;

@@ -13,7 +13,7 @@ void Service::cross(Request& request, size_t loop, Origin origin) {
     return refuse(origin,
                   {ErrorCode::kUnavailable, "the key's partition is being split or merged"});
   const bool writes = handlers_.writes(request.kind());
-  if (!writes && partition::find_kind(request.kind()))
+  if (!writes && partition::find_kind(request.kind()) && !handlers_.controls(request.kind()))
     if (auto admitted = origin.asker->admit_answer(0); !admitted)
       return refuse(origin, std::move(admitted.error()));
   SOMETIMES(request_crosses_loops);

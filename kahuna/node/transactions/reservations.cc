@@ -87,7 +87,7 @@ void serve_wide_locks(Clock& clock, Service& service, TxnLocks& locks, SnapshotB
     if (service.view().leads(id)) delay_writes(locks, request, clock.now());
     return std::nullopt;
   };
-  service.handlers().add(partition::kTxnBarrier, {.check = barrier});
+  service.handlers().add(partition::kTxnBarrier, {.effect = Effect::kControls, .check = barrier});
 }
 
 }  // namespace kahuna::node
