@@ -1,10 +1,11 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.25...4.4)
 # After a change of the version, run clients/generate.py.
 project(kahuna VERSION 0.5.0 LANGUAGES CXX C)
 
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # no source is a module, and the scan would read each file twice
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 
 option(KAHUNA_FUZZ "Let libFuzzer drive the fuzz targets (clang only)" OFF)
