@@ -102,7 +102,7 @@ function checkMode({ isolation, locks, readOnly }: TransactionMode, isEphemeral:
 }
 
 function readOf(from: Buffer, to: Buffer, at: bigint, revision = ANY_REVISION): schema.TxnRead {
-  return { from, to, at, revision, hasSum: false, sum: 0n, identity: 0n };
+  return { from, to, at, revision, hasSum: false, sum: 0n, identity: 0n, start: EMPTY, end: EMPTY };
 }
 
 /** As in kahuna/partition/format/identity.h. */
