@@ -189,9 +189,9 @@ export class Dispatcher {
 
   close(releases = true): Promise<void> {
     if (this.closing) return this.closing;
-    let onClosed = () => {};
+    const { promise, resolve: onClosed } = Promise.withResolvers<void>();
     // It is set first, since a listener for the loss of a hold may call the client.
-    this.closing = new Promise((resolve) => (onClosed = resolve));
+    this.closing = promise;
     const reason = new Closed('the client was closed');
     const disconnect = () => {
       this.isDisconnected = true;

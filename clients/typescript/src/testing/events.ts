@@ -8,11 +8,11 @@ export interface Event {
 }
 
 export class EventReader {
-  private bytes = Buffer.alloc(0);
+  private bytes: Buffer = Buffer.alloc(0);
   private deliver?: (event?: Event) => void;
 
   constructor(private readonly link: Socket) {
-    link.on('data', (chunk) => {
+    link.on('data', (chunk: Buffer) => {
       this.bytes = this.bytes.length > 0 ? Buffer.concat([this.bytes, chunk]) : chunk;
       this.poll();
     });
