@@ -30,16 +30,24 @@ function dispatch(
   handler: Untyped,
 ): boolean {
   const request = http.request(origin, { path, method, headers }, (response) => {
-    const raw = response.rawHeaders.map((each) => Buffer.from(each, 'latin1'));
+    controller.rawHeaders = response.rawHeaders.map((each) => Buffer.from(each, 'latin1'));
+    const { statusCode, statusMessage } = response;
     handler.onResponseStarted?.();
-    handler.onHeaders(response.statusCode, raw, () => {}, response.statusMessage);
-    response.on('data', (chunk) => handler.onData(chunk));
-    response.on('end', () => handler.onComplete([]));
-    response.on('error', (error) => handler.onError(error));
+    handler.onResponseStart(controller, statusCode, response.headers, statusMessage);
+    response.on('data', (chunk) => handler.onResponseData(controller, chunk));
+    response.on('end', () => handler.onResponseEnd(controller, response.trailers));
+    response.on('error', (error) => handler.onResponseError(controller, error));
   });
+  // It never pauses, so fetch() buffers the whole body.
+  const controller = {
+    rawHeaders: [] as Buffer[],
+    abort: (reason?: Error) => void request.destroy(reason),
+    pause() {},
+    resume() {},
+  };
   requestLines.set(request, line);
-  request.on('error', (error) => handler.onError(error));
-  handler.onConnect((reason?: Error) => request.destroy(reason));
+  request.on('error', (error) => handler.onResponseError(controller, error));
+  handler.onRequestStart(controller, {});
   if (body)
     Readable.from(body)
       .on('error', (error) => request.destroy(error))
