@@ -46,6 +46,9 @@ test('each wait takes simulated time, on each clock', () => {
   const read = () => [
     now(),
     +new Date(),
+    Temporal.Now.instant().epochMilliseconds,
+    Temporal.Now.zonedDateTimeISO().epochMilliseconds,
+    Temporal.Now.plainDateTimeISO('UTC').toZonedDateTime('UTC').epochMilliseconds,
     performance.now(),
     process.uptime() * 1e3,
     Number(hrtime.bigint()) / 1e6,
@@ -72,6 +75,7 @@ test('random numbers repeat, and differ between processes', () => {
     process.pid,
     crypto.randomInt(1e9),
     crypto.webcrypto.randomUUID(),
+    crypto.randomUUIDv7(),
     crypto.getRandomValues(new Uint32Array(2)),
     crypto.randomFillSync(new Uint16Array(4), 1),
     await promisify(crypto.randomBytes)(8),
@@ -85,6 +89,18 @@ test('random numbers repeat, and differ between processes', () => {
   });
 });
 
+test('dates and ordered UUIDs have the simulated time', () =>
+  run(
+    alone(async () => {
+      const here = Temporal.Instant.fromEpochMilliseconds(now()).toZonedDateTimeISO('Asia/Tokyo');
+      assert.equal(`${Temporal.Now.plainDateISO('Asia/Tokyo')}`, `${here.toPlainDate()}`);
+      assert.equal(`${Temporal.Now.plainTimeISO('Asia/Tokyo')}`, `${here.toPlainTime()}`);
+      const uuid = crypto.randomUUIDv7();
+      assert.match(uuid, /^\w{8}-\w{4}-7\w{3}-[89ab]\w{3}-\w{12}$/);
+      assert.equal(parseInt(uuid.replace('-', '').slice(0, 12), 16), now());
+    }),
+  ));
+
 test('real work takes no simulated time', () =>
   run(
     alone(async (sim) => {
@@ -93,6 +109,10 @@ test('real work takes no simulated time', () =>
       await promisify(zlib.gunzip)(await promisify(zlib.gzip)(text.toString().repeat(99)));
       await promisify(crypto.pbkdf2)(text, 'salt', 9999, 8, 'sha1');
       await crypto.webcrypto.subtle.digest('SHA-256', text);
+      await promisify(zlib.zstdCompress)(text);
+      const { subtle } = crypto.webcrypto;
+      const key = await subtle.importKey('raw', Buffer.alloc(16), 'AES-KW', true, ['wrapKey']);
+      await subtle.wrapKey('raw', key, key, 'AES-KW');
       assert.equal(sim.now, began);
     }),
   ));

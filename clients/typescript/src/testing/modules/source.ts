@@ -8,7 +8,8 @@ import { codeOf, contains, Declaration, namesIn, Outline, Span } from './outline
 const IMPORTS = /(?:\bfrom|\bimport\s*\(?|\brequire\s*\()\s*['"]([^'"\n]+)['"]/g;
 const COMPUTED_IMPORTS = /\b(?:import|require)\([^'"\s].*/g;
 const HARMLESS = /^(kahuna-client|vitest|mocha|chai|@jest\/globals)(\/|$)/;
-const CLOCKS_AND_RANDOM = /\b(Date|performance|hrtime|uptime|random\w*|pid|(exec\w*|spawn)Sync)\b/;
+const CLOCKS_AND_RANDOM =
+  /\b(Date|Temporal|performance|hrtime|uptime|random\w*|pid|(exec\w*|spawn)Sync)\b/;
 const REDIS_LIBRARY = /^(io)?(redis|valkey)$/;
 const CONTAINER = /^([[{]|new |[\w.]+\.(fn|spy|spyOn|stub|method)\()/;
 

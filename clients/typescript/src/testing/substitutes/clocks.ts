@@ -2,7 +2,7 @@
 import os from 'node:os';
 import { performance } from 'node:perf_hooks';
 import { context, Machine } from '../machine';
-import { intercept, substitute, substituteValue } from './intercept';
+import { intercept, substitute, substituteValue, Untyped } from './intercept';
 
 // Simulated readings lie after the real ones that a module has taken at its import.
 const PROCESS_AGE_MS = 30 * 86_400_000;
@@ -33,8 +33,23 @@ function substituteDate(): void {
   });
 }
 
+function substituteTemporal(): void {
+  const { Temporal } = globalThis as Untyped;
+  if (!Temporal) return; // Node.js can be built without it
+  const instant = (machine: Machine) => Temporal.Instant.fromEpochMilliseconds(machine.wallMs);
+  const zoned = (machine: Machine, zone = Temporal.Now.timeZoneId()) =>
+    instant(machine).toZonedDateTimeISO(zone);
+  substitute(Temporal.Now, 'instant', instant);
+  substitute(Temporal.Now, 'zonedDateTimeISO', zoned);
+  for (const kind of ['DateTime', 'Date', 'Time'])
+    substitute(Temporal.Now, `plain${kind}ISO`, (machine, zone) =>
+      zoned(machine, zone)[`toPlain${kind}`](),
+    );
+}
+
 export function substituteClocks(): void {
   substituteDate();
+  substituteTemporal();
   substitute(performance, 'now', processMs);
   substituteValue(performance, 'timeOrigin', (machine) => machine.wallMs - processMs(machine));
   intercept(performance, 'mark', ({ machine, args, original }) => {

@@ -44,6 +44,12 @@ function uuid(machine: Machine): string {
   return hex.replace(/(.{8})(.{4})(.{3})(.{3})/, '$1-$2-4$3-8$4-');
 }
 
+/** RFC 9562, version 7: the first 48 bits are the time in milliseconds. */
+function orderedUuid(machine: Machine): string {
+  const time = machine.wallMs.toString(16).padStart(12, '0');
+  return `${time.slice(0, 8)}-${time.slice(8)}-7${uuid(machine).slice(15)}`;
+}
+
 function integer(machine: Machine, first: number, second?: number): number {
   const [min, max] = second === undefined ? [0, first] : [first, second];
   return min + Number(randomBytes(machine, 8).readBigUInt64LE() % BigInt(max - min));
@@ -66,6 +72,7 @@ export function substituteRandom(): void {
     substituteDraw(crypto, key, randomBytes);
   for (const key of ['randomFill', 'randomFillSync']) substituteDraw(crypto, key, fill);
   for (const owner of [crypto, web]) substituteDraw(owner, 'randomUUID', uuid);
+  substituteDraw(crypto, 'randomUUIDv7', orderedUuid);
   substituteDraw(web, 'getRandomValues', fill);
   substituteDraw(crypto, 'randomInt', integer);
 }

@@ -22,7 +22,7 @@ function trackRequests(): void {
   });
 }
 
-/** Node.js references the thread of its module hooks while an import waits for that thread. */
+/** Node.js references the thread of asynchronous module hooks while an import waits for it. */
 function trackImports(): void {
   const busy = new WeakSet<Worker>();
   intercept(Worker.prototype, 'ref', ({ machine, self, original }) => {
@@ -40,12 +40,10 @@ function trackImports(): void {
 export function trackRealWork(): void {
   trackRequests();
   trackImports();
+  const subtle = Object.getPrototypeOf(webcrypto.subtle);
   const promising: [object, string[]][] = [
     [(globalThis as Untyped).WebAssembly ?? {}, ['compile', 'instantiate']],
-    [
-      Object.getPrototypeOf(webcrypto.subtle),
-      ['digest', 'sign', 'verify', 'encrypt', 'decrypt', 'deriveBits', 'deriveKey', 'exportKey'],
-    ],
+    [subtle, Object.getOwnPropertyNames(subtle).filter((key) => key !== 'constructor')],
   ];
   for (const [owner, keys] of promising)
     for (const key of keys)
