@@ -2,6 +2,7 @@
 import { syncBuiltinESMExports } from 'node:module';
 import { watchCopies } from './modules/copies';
 import { trackIntervals } from './modules/globals';
+import { copyRequiredEsModules } from './modules/required';
 import { trackTests } from './modules/runners';
 import { substituteDns } from './network/dns';
 import { substituteHttp } from './network/http';
@@ -33,6 +34,7 @@ substituteHttp();
 substituteClient();
 recordCalls();
 watchCopies();
+copyRequiredEsModules();
 trackTests();
 trackIntervals();
 syncBuiltinESMExports();

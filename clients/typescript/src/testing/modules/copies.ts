@@ -21,7 +21,7 @@ export const copies = new WeakMap<Machine, Copy>();
 /** The real process may have loaded a package before the substitutes, so runs load it once more. */
 const cacheOfRuns: Cache = Object.create(null);
 
-function currentCopy(): Copy | undefined {
+export function currentCopy(): Copy | undefined {
   const machine = context.getStore();
   return machine && (copies.get(machine) ?? copies.get(machine.kernel.test));
 }

@@ -1,32 +1,17 @@
 // Imports a module into a copy of the application, with the loader of Node.js or of Vitest.
 import { existsSync, readFileSync } from 'node:fs';
 import Module, { createRequire } from 'node:module';
-import { dirname, isAbsolute, resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
+import { dirname, resolve } from 'node:path';
 import { SimulationError } from '../failures';
 import { current, local, outside } from '../machine';
 import type { Untyped } from '../substitutes/intercept';
 import { copies, Copy } from './copies';
-import { IMPORT_FROM, NODE_TEST } from './hooks';
+import { specifierIn } from './hooks';
 import { vitestWorker } from './runners';
-import { nodeTest } from './suites';
 import { VitestLoader } from './vitest';
 
-let hasHooks = false;
-
-function registerHooks(): void {
-  const { register } = Module as Untyped;
-  if (!register) throw new SimulationError('loading ES modules again needs Node.js 18.19 or 20.6');
-  Object.defineProperty(globalThis, Symbol.for(NODE_TEST), { value: nodeTest, configurable: true });
-  register(pathToFileURL(require.resolve('./hooks')));
-  hasHooks = true;
-}
-
 function importInto(copy: Copy, name: string, importer: string): Promise<unknown> {
-  if (!hasHooks) outside(registerHooks);
-  const parent = `${pathToFileURL(importer)}?kahuna=${[copy.id, ...copy.stateful]}`;
-  const specifier = isAbsolute(name) ? pathToFileURL(name) : name;
-  return import(IMPORT_FROM + encodeURIComponent(JSON.stringify([specifier, parent])));
+  return import(specifierIn(copy, name, importer));
 }
 
 const vitestLoaderOf = local(

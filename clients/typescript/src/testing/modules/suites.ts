@@ -104,6 +104,7 @@ function declarer(isSuite: boolean): Untyped {
     'only',
     'skip',
     'todo',
+    'expectFailure',
     'fails',
     'failing',
     'concurrent',

@@ -22,10 +22,10 @@ interface Source {
 const sources = new Map<string, Promise<Source>>();
 
 async function fetchSource(name: string, importer: string): Promise<Source> {
-  const { rpc, evaluatedModules: isVersion4 } = vitestWorker();
-  const resolved = await rpc[isVersion4 ? 'resolve' : 'resolveId'](name, importer, 'ssr');
+  const { rpc, evaluatedModules: hasModuleRunner } = vitestWorker(); // from Vitest 4 on
+  const resolved = await rpc[hasModuleRunner ? 'resolve' : 'resolveId'](name, importer, 'ssr');
   if (!resolved || isOwn(resolved.id)) return { file: resolved?.id ?? name };
-  const result = await (isVersion4
+  const result = await (hasModuleRunner
     ? rpc.fetch(resolved.url, importer, 'ssr', {})
     : rpc.fetch(resolved.id, 'ssr'));
   if (result.externalize) return { file: result.externalize };

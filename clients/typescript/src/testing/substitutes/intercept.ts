@@ -12,7 +12,7 @@ export interface Call {
   original: () => Untyped;
 }
 
-/** Does nothing if this release of Node.js lacks the function. */
+/** Does nothing if the function is absent, as in Jest's sandbox. */
 export function intercept(owner: Untyped, key: string, handle: (call: Call) => unknown): void {
   if (typeof owner[key] !== 'function') return;
   const call = (self: unknown, args: unknown[], original: () => unknown): Untyped => {

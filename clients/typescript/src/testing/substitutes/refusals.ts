@@ -47,7 +47,7 @@ const RESOURCES = new Map([
   ['QUERYWRAP', DNS],
 ]);
 
-/** Node.js runs module hooks on a thread, and tsx compiles in a child process. */
+/** Node.js runs asynchronous module hooks on a thread, and tsx compiles in a child process. */
 function isModuleLoader(): boolean {
   return /node:internal\/modules\/esm\/hooks|node_modules.esbuild\b/.test(
     String(new Error().stack),

@@ -1,0 +1,4 @@
+// Only its syntax makes it an ES module.
+let last = 0;
+
+export default () => ++last;
