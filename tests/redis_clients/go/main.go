@@ -90,9 +90,9 @@ func checkRedsync(client *redis.Client) {
 	mine := locks.NewMutex("go:lock", expiry, redsync.WithTries(1))
 	other := locks.NewMutex("go:lock", expiry, redsync.WithTries(1))
 	must(mine.Lock() == nil, "lock")
-	taken := &redsync.ErrTaken{}
 	err := other.Lock()
-	must(errors.As(err, &taken), "lock of another", err)
+	_, taken := errors.AsType[*redsync.ErrTaken](err)
+	must(taken, "lock of another", err)
 	extended, err := mine.Extend()
 	must(extended && err == nil, "extend", err)
 	released, err := mine.Unlock()
