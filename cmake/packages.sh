@@ -15,7 +15,7 @@ lint_packages=("${format_packages[@]}" clang-tidy-22 shellcheck)
 bundled_packages=('libcurl4(t64)?')  # the archive holds it, although the program does not link it
 packaging_packages=(dpkg-dev file python3 python3-pip python3-setuptools python3-wheel patchelf openssl "${bundled_packages[@]}")
 platform_packages=(debootstrap debian-archive-keyring python3-yaml curl openssl iproute2 procps)
-# For the packages in clients/ and the clients of Redis. Debian's Go is too old for go-redis, which is left out without Go 1.26.
+# For the packages in clients/ and the clients of Redis. Debian's toolchains are too old: see tests/harness/toolchains.py.
 client_packages=(python3 redis-tools python3-pip npm default-jdk-headless maven)
 # These programs often come from other sources, which conflict with Debian's packages.
 declare -A program_of=([npm]=npm [default-jdk-headless]=javac [maven]=mvn)

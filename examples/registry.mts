@@ -1,7 +1,7 @@
 // A service registry. An instance is listed while it lives, and a client follows the list.
 //
-//   node registry.mjs serve SERVICE ADDRESS
-//   node registry.mjs follow SERVICE
+//   node registry.mts serve SERVICE ADDRESS
+//   node registry.mts follow SERVICE
 import { Client, Compacted, LeaseLost, Unavailable, UnknownOutcome } from 'kahuna-client';
 
 declare const process: { argv: string[]; exitCode: number };
@@ -45,5 +45,5 @@ async function repeat(work: () => Promise<void>): Promise<never> {
 const [verb, service, address] = process.argv.slice(2);
 if (verb === 'serve' && service && address) await repeat(() => serve(service, address));
 if (verb === 'follow' && service) await repeat(() => follow(service));
-console.error('usage: registry.mjs serve SERVICE ADDRESS | follow SERVICE');
+console.error('usage: registry.mts serve SERVICE ADDRESS | follow SERVICE');
 process.exitCode = 2;

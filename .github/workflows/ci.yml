@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 90
     container:
-      image: golang:1.26-bookworm # Debian 12, with git and the Go that the lint needs
+      image: golang:1.27-bookworm # Debian 12, with git and the Go that the lint needs
       options: --init --privileged # some tests make network namespaces and mount small disks
     steps:
       - uses: actions/checkout@v4
@@ -21,7 +21,11 @@ jobs:
           fetch-depth: 0 # the lint finds the new files by the history
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 26
+      - uses: actions/setup-java@v4
+        with:
+          distribution: temurin
+          java-version: 25
       - uses: actions/cache@v4
         with:
           path: |

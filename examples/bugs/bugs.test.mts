@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Client, Unavailable, UnknownOutcome } from 'kahuna-client';
-import { simulate, Simulation } from 'kahuna-client/testing';
+import { simulate, type Simulation } from 'kahuna-client/testing';
 
 /** A holder is paused until its lock has expired, and then overwrites the next holder's work. */
 async function numbersAreUnique(sim: Simulation, isMended: boolean): Promise<void> {

@@ -7,14 +7,13 @@ Each client has more waits than one connection of HTTP/2 carries. Its connection
 import contextlib
 import os
 import pathlib
-import shutil
 import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from balancer import Balancer
-from behaviours import Driver, driver_builders
+from behaviours import Driver, driver_builders, usable
 from harness import Cluster
 
 WATCHES, WAITERS, FILES_MAX = 1000, 100, 200
@@ -36,7 +35,8 @@ def counts_once(do: Driver, count: int) -> None:
 
 
 def main(program: str) -> None:
-    commands = {name: build() for name, build in driver_builders().items() if name != "go" or shutil.which("go")}
+    builders = driver_builders()
+    commands = {name: builders[name]() for name in usable(builders)}
     with (
         Cluster(program, protocols=["http"]) as cluster,
         ThreadPoolExecutor(len(commands)) as pool,

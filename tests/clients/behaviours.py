@@ -19,6 +19,7 @@ import threading
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import Cluster, python_client, spawn, until
+from harness.toolchains import lack_of
 from packed import CACHE, typescript_client
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -232,9 +233,21 @@ def driver_builders():
     }
 
 
+def usable(names):
+    """Leaves out each client whose toolchain is absent or too old, and reports it."""
+    programs = {"typescript": "node", "go": "go"}
+    reasons = {name: lack_of(programs[name]) for name in names if name in programs}
+    for name, reason in reasons.items():
+        if reason:
+            print(f"left out {name}: {reason}", flush=True)
+    return [name for name in names if not reasons.get(name)]
+
+
 def main(program, cpp_driver, *wanted):
     builders = {"cpp": lambda: [cpp_driver]} | driver_builders()
-    names = [name for name in wanted or builders if name != "go" or shutil.which("go")]
+    names = usable(wanted or builders)
+    if not names:
+        sys.exit(77)
     commands = {name: builders[name]() for name in names}
     with (
         Cluster(program, protocols=["http"]) as cluster,
@@ -262,7 +275,7 @@ def main(program, cpp_driver, *wanted):
         print("rounds under faults:", {each.do.name: each.rounds for each in steadies})
         replace_cluster(cluster, pool, [do for do, _ in pairs])
     if len(names) < len(wanted or builders):
-        print("the Go client is left out: go is missing")
+        print("a client is left out, since its toolchain is absent or too old")
         sys.exit(77)
 
 

@@ -3,16 +3,16 @@
 
 import os
 import pathlib
-import shutil
 import subprocess
 import sys
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import Cluster
+from harness.toolchains import lack_of
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-if not shutil.which("cargo"):
-    sys.exit("cargo is missing; install Rust 1.88 or later")
+if reason := lack_of("javac") or lack_of("mvn") or lack_of("cargo"):
+    sys.exit(reason)
 os.environ["CARGO_TARGET_DIR"] = str(ROOT / "build/rust-example")
 with Cluster(sys.argv[1], protocols=["http"]) as cluster:
     endpoint = cluster.nodes[0].address("http")

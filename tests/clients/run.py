@@ -19,6 +19,7 @@ import tempfile
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import Cluster, address, python_client, reserve_port, spawn
 from harness.packages import Missing, python_packages, setuptools
+from harness.toolchains import skip_without
 from packed import CACHE, typescript_client
 from security.secured import PASSWORD, PROGRAM, issue, read, write
 
@@ -88,7 +89,7 @@ def try_scheduler():
 
 
 def try_registry():
-    registry = "node", "from-git/registry.mjs"
+    registry = "node", "from-git/registry.mts"
     with started(*registry, "serve", "api", "a:1") as first, started(*registry, "follow", "api") as follower:
         with started(*registry, "serve", "api", "b:1"):
             await_line(follower, "api: a:1 b:1")
@@ -131,6 +132,7 @@ def install_python(url):
 
 
 def install_typescript(url):
+    skip_without("node")
     package = typescript_client()
     outer, inner = (json.loads(read(folder / "package.json")) for folder in (ROOT, package))
     for field in ("name", "version", "engines", "devDependencies"):
@@ -143,16 +145,17 @@ def install_typescript(url):
     run(
         package / "node_modules/.bin/tsc",
         "--strict",
+        "--noEmit",
         "--skipDefaultLibCheck",
         "--module",
-        "node16",
+        "nodenext",
         "--target",
-        "es2022",
+        "es2026",
         *examples,
         shutil.copy(ROOT / "examples/registry.mts", "from-git"),
     )
     tests = shutil.copy(HERE / "typescript_test.mjs", "from-archive")
-    return {("node", name.replace(".mts", ".mjs")): output for name, output in examples.items()}, ["node", tests]
+    return {("node", name): output for name, output in examples.items()}, ["node", tests]
 
 
 @contextlib.contextmanager
@@ -262,9 +265,7 @@ def try_go(url):
 
 
 if __name__ == "__main__" and sys.argv[1] == "go":
-    if not shutil.which("go"):
-        print("go is missing")
-        sys.exit(77)
+    skip_without("go")
     with tempfile.TemporaryDirectory(prefix="kahuna-clients-") as place, contextlib.chdir(place):
         try_go(make_repository())
 elif __name__ == "__main__":

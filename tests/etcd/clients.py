@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""clients.py KAHUNA [-k NAME]: released programs that use etcd. Needs Go 1.26, Patroni and PostgreSQL."""
+"""clients.py KAHUNA [-k NAME]: released programs that use etcd. Needs Go 1.27, Patroni and PostgreSQL."""
 
 import collections
 import contextlib
@@ -8,7 +8,6 @@ import http.server
 import os
 import pathlib
 import re
-import shutil
 import subprocess
 import sys
 import threading
@@ -21,6 +20,7 @@ from etcd.caller import Interactive, decode, encode
 from etcd.postgres import Postgres
 from etcd.servers import HERE, Case, Guarded, Kahuna, leader, only_kahuna
 from harness import TIMEOUT_S, until
+from harness.toolchains import lack_of
 
 OUTPUT = HERE.parents[1] / "build/etcd-clients"
 GO_FLAGS = [
@@ -208,6 +208,6 @@ class Kubernetes(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    if not shutil.which("go"):
-        sys.exit("clients.py: install Go 1.26 or later, and put it on the PATH")
+    if reason := lack_of("go"):
+        sys.exit(f"clients.py: {reason}")
     unittest.main(verbosity=2)

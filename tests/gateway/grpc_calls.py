@@ -7,11 +7,13 @@ import sys
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import Cluster, run
 from harness.packages import npm_packages
+from harness.toolchains import skip_without
 
 HERE = pathlib.Path(__file__).resolve().parent
 
 
 def main(program: str, folder: str, first_port: str = "0") -> None:
+    skip_without("node")
     packages = npm_packages(pathlib.Path(folder), HERE)
     cluster = Cluster(program, 1, protocols=["http"], first_port=int(first_port))
     cluster.nodes[0].flags += ["--backup-dir", cluster.directory / "backups"]

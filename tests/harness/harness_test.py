@@ -2,18 +2,21 @@
 """Tests this package: harness_test.py KAHUNA"""
 
 import io
+import os
 import pathlib
 import socket
 import subprocess
 import sys
 import tempfile
 import unittest
+import unittest.mock
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import Cluster, Local, Process, ProcessError, accepts, reserve_port, reserve_range, spawn, until
 from harness.packages import once
 from harness.resp import Client
+from harness.toolchains import lack_of
 
 PROGRAM = pathlib.Path(sys.argv.pop(1)).resolve()
 SMALL = ["--partitions", 1, "--loops", 1]
@@ -101,6 +104,25 @@ class Harness(unittest.TestCase):
         self.assertRaises(ZeroDivisionError, once, folder, ["b"], lambda: 1 / 0)
         once(folder, ["a"], lambda: made.append("again"))
         self.assertEqual(made, ["first", "again"])
+
+    def test_refuses_a_toolchain_that_is_absent_or_too_old(self) -> None:
+        self.addCleanup(lack_of.cache_clear)
+        for program, printed, reason in (
+            ("node", None, "node is not on the PATH: install Node.js 26 or later"),
+            ("node", "v18.20.4", "Node.js 18.20.4 is too old: install Node.js 26 or later"),
+            ("node", "v26.0.0", ""),
+            ("go", "go version go1.19.8 linux/amd64", "Go 1.19.8 is too old: install Go 1.27 or later"),
+            ("go", "go version go1.27rc1 linux/amd64", ""),
+            ("cargo", "cargo 1.99.0", "Rust 1.99.0 is too old: install Rust 1.100 or later"),
+            ("mvn", "", "mvn does not print its release: install Maven 3.10 or later"),
+        ):
+            with tempfile.TemporaryDirectory() as folder, unittest.mock.patch.dict(os.environ, PATH=folder):
+                if printed is not None:
+                    script = pathlib.Path(folder, program)
+                    script.write_text(f"#!/bin/sh\necho '{printed}'\n")
+                    script.chmod(0o755)
+                lack_of.cache_clear()
+                self.assertEqual(lack_of(program), reason)
 
 
 if __name__ == "__main__":

@@ -14,6 +14,7 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 import cache
 from harness import run
+from harness.toolchains import lack_of
 
 ROOT = Path(__file__).resolve().parents[2]
 # For each tool: a file, its clean text, a faulty text, and the name of the finding.
@@ -28,9 +29,9 @@ CASES = {
     "clang-format": ("lone.h", "int f();\n", "int  f();\n", "clang-format-violations"),
     "clang-tidy": ("new.h", "int g();\n", "int BadName();\n", "identifier-naming"),
 }
-if not shutil.which("go"):
+if reason := lack_of("go"):
     del CASES["go vet"]
-    print("left out go vet: go is not installed")
+    print(f"left out go vet: {reason}")
 
 
 class Lint(unittest.TestCase):

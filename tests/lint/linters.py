@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from cache import Entry
+from harness.toolchains import require
 from sources import all_in
 from tools import NPM_FILES, PIP_FILES, Outcome, node_tools, passes, python_tools, version
 
@@ -144,4 +145,5 @@ def go_vet(files: list[str]) -> Outcome:
             [passes("go", "vet", "./...", cwd=module) for module in sorted({module_of(Path(file)) for file in pending})]
         )
 
-    return check_uncached(files, version("go", "Go 1.26 or later", "version"), all_in("go"), check)
+    require("go")
+    return check_uncached(files, version("go", flag="version"), all_in("go"), check)

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 import cache
 from harness.packages import Missing, install, once
+from harness.toolchains import require
 
 PIP_FILES = ["tests/lint/requirements.txt"]
 NPM_FILES = ["tests/lint/package.json", "tests/lint/package-lock.json", "tests/lint/eslint.config.mjs"]
@@ -63,6 +64,7 @@ def python_tools() -> Path:
 
 
 def node_tools() -> Path:
+    require("node")
     version("npm")
     return installed(NPM_FILES, "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund")
 

@@ -4,7 +4,7 @@
     run.py KAHUNA FOLDER [--only NAME] [--quick] [--first-port N] [--server HOST:PORT]
 
 KAHUNA is the program. Packages are installed into FOLDER, and stay there. A client whose toolchain or packages are
-missing is left out, and named; tests/runner reports it. With --server, another server of Redis' protocol is checked instead.
+missing or too old is left out, and named; tests/runner reports it. With --server, another server of Redis' protocol is checked instead.
 With --quick, the job queues get 200 jobs in place of 5,000, and lose no node.
 Ends with 77 when no client can be installed.
 """
@@ -22,6 +22,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from failover import check_failover, master_of
 from harness import Cluster, Process, run
 from harness.packages import Missing, install, npm_packages, once, python_packages
+from harness.toolchains import require
 
 HERE = pathlib.Path(__file__).resolve().parent
 REDIS_PY = "redis==8.2.1"
@@ -54,7 +55,8 @@ def python(program: str, *requirements: str) -> Prepare:
 
 def node(program):
     def prepare(folder):
-        need("node", "npm")
+        require("node")
+        need("npm")
         return ["node", HERE / "node" / program, npm_packages(folder / "node", HERE / "node")]
 
     return prepare
@@ -62,7 +64,7 @@ def node(program):
 
 def go(package: str = "") -> Prepare:
     def prepare(folder: pathlib.Path) -> Words:
-        need("go")
+        require("go")
         program = folder / f"go-{package or 'client'}"
         install(
             ["go", "build", "-buildvcs=false", "-o", program, f"./{package}"],
@@ -87,12 +89,13 @@ def predis(_: pathlib.Path) -> Words:
 
 def java(program: str) -> Prepare:
     def prepare(folder: pathlib.Path) -> Words:
-        need("java", "javac")
+        require("javac")
+        need("java")
         jars, classes, source = folder / "java/jars", folder / "java" / program, HERE / "java" / f"{program}.java"
         project = HERE / "java/pom.xml"
 
         def download() -> None:
-            need("mvn")
+            require("mvn")
             shutil.rmtree(jars, ignore_errors=True)
             install(
                 [

@@ -17,6 +17,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[2]))
 from application.outputs import check_failure, run
 from clients.packed import typescript_client
 from harness.packages import Missing, npm_packages
+from harness.toolchains import skip_without
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
@@ -63,19 +64,21 @@ def try_examples(client: pathlib.Path, seeds: str) -> None:
     run(
         client / "node_modules/.bin/tsc",
         "--strict",
+        "--noEmit",
         "--skipLibCheck",
         "--module",
-        "node16",
+        "nodenext",
         "--target",
-        "es2022",
-        "--esModuleInterop",
+        "es2026",
+        "--types",
+        "node",
         "--typeRoots",
         client / "node_modules/@types",
         shutil.copy(ROOT / "examples/bugs/bugs.test.mts", "."),
     )
     for story in "numbersAreUnique", "paysAtMostOnce":
-        find_and_replay("node", f"--test-name-pattern=bug: {story}", "bugs.test.mjs")
-    check_passes(seeds, "node", "--test-name-pattern=mended", "bugs.test.mjs", tests=2)
+        find_and_replay("node", f"--test-name-pattern=bug: {story}", "bugs.test.mts")
+    check_passes(seeds, "node", "--test-name-pattern=mended", "bugs.test.mts", tests=2)
 
 
 def try_libraries(seeds: str) -> None:
@@ -97,6 +100,7 @@ def main() -> None:
         sys.exit(__doc__)
     program, cache, seeds = (*sys.argv[1:], "20")[:3]
     os.environ["KAHUNA_PROGRAM"] = os.path.abspath(program)
+    skip_without("node")
     try:
         libraries, client = npm_packages(pathlib.Path(cache) / "node", HERE), typescript_client()
     except Missing as why:
@@ -106,6 +110,7 @@ def main() -> None:
         install(libraries, client)
         for name in "driver", "builtins", "state", "collecting", "ports", "early", "transactions", "http", "server":
             run("node", f"{name}.test.mjs")
+        run("node", "required.test.cjs")
         try_tutorial()
         try_examples(client, seeds)
         try_libraries(seeds)
