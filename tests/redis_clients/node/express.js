@@ -11,7 +11,8 @@ const express = load('express');
 const session = load('express-session');
 const { rateLimit } = load('express-rate-limit');
 const { RedisStore: LimitStore } = load('rate-limit-redis');
-const { RedisStore: SessionStore } = load('connect-redis');
+// Its name resolves only for import, which cannot search another folder.
+const { RedisStore: SessionStore } = load('./node_modules/connect-redis/dist/connect-redis.js');
 const { createClient } = load('redis');
 
 async function serve() {
