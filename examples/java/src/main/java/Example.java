@@ -21,12 +21,12 @@ public class Example {
         .addWrites(Step.newBuilder().setPut(put))
         .build());
     var found = keys.get(GetRequest.newBuilder().setKey("greeting").build());
-    System.out.println(found.getEntry().getValue().toStringUtf8());
+    IO.println(found.getEntry().getValue().toStringUtf8());
     locks.release(ReleaseRequest.newBuilder().setName("greeter").setOwner(hold.getOwner()).build());
 
     var add = AddRequest.newBuilder().setKey("runs").setRequestId(found.getWatermark() + ":" + UUID.randomUUID()).build();
     keys.add(add);
-    System.out.println("run " + keys.add(add).getValue());
+    IO.println("run " + keys.add(add).getValue());
     channel.shutdown().awaitTermination(5, TimeUnit.SECONDS);
   }
 }
