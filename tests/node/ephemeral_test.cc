@@ -12,6 +12,7 @@
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "schemas/locks_generated.h"
+#include "schemas/wire_generated.h"
 #include "tests/node/ephemeral_parts.h"
 #include "tests/node/manual_host.h"
 #include "tests/partition/replica.h"
@@ -216,6 +217,21 @@ TEST_F(EphemeralTest, CountsTheOlderRevisionsThatItStores) {
   for (int i = 0; i < 20; ++i) put("k", large);
   EXPECT_GT(memory_->bytes(), 4 * large.size());
   EXPECT_LT(memory_->bytes(), 5 * large.size());
+}
+
+// Large values leave the cache, so the history reads the engine's rows.
+TEST_F(EphemeralTest, ReadsTheHistoryOfSavedRevisions) {
+  begin(size_t{64} << 20);
+  for (int i = 0; i < 20; ++i) put("k", std::string(100'000, 'v'));
+  constexpr auto kHistory = partition::CommandKind(wire::RequestKind::History);
+  const std::string body = make_body([](auto& builder) { return keys::CreateHistory(builder); });
+  const auto answer = store_->serve(
+      {.query = {.kind = kHistory, .key = "k", .body = body}, .ephemeral = true});
+  ASSERT_TRUE(answer.has_value());
+  const auto history = Body<keys::Versions>::read(answer->body);
+  ASSERT_TRUE(history.has_value());
+  EXPECT_EQ((*history)->versions()->size(), 4U);
+  EXPECT_EQ((*history)->versions()->Get(0)->revision(), 19);
 }
 
 TEST_F(EphemeralTest, SavesLargeValuesSoon) {

@@ -18,7 +18,8 @@ Result<> ReadableHistory::walk(const std::string& position,
                                const std::function<bool(const Head&, bool)>& take) const {
   const KeptValues values = limits_.retention ? limits_.retention->for_reads() : KeptValues();
   // An ephemeral store keeps nothing for a time.
-  const bool is_ephemeral = engine_.kept().horizon == kLatest;
+  const engine::Retention of_engine = engine_.kept();
+  const bool is_ephemeral = of_engine.horizon == kLatest;
   uint32_t newer = 0;
   // A value that was deleted does not return with the next value of its key.
   Timestamp next = kLatest, deleted_at = kLatest;
@@ -26,7 +27,7 @@ Result<> ReadableHistory::walk(const std::string& position,
     const Timestamp replaced_at = std::exchange(next, head.version);
     if (is_history_gap(head.fields)) return take(head, true);
     const engine::Retention kept =
-        is_ephemeral ? engine_.kept() : values.of(position, head.fields, head.value);
+        is_ephemeral ? of_engine : values.of(position, head.fields, head.value);
     const bool is_deleted = deleted_at != kLatest && deleted_at <= kept.horizon;
     const bool is_too_old = newer > 0 && newer >= kept.revisions && replaced_at <= kept.horizon;
     ++newer;
