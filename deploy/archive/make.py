@@ -54,17 +54,27 @@ def bundled_rocksdb(program: Path) -> Path | None:
     return next((folder.parent for folder in folders if (folder.parent / "share/SOURCE").exists()), None)
 
 
+def cache_entry(program: Path, name: str) -> str:
+    """A variable of the build that has made BUILD/bin/kahuna."""
+    return re.findall(rf"^{name}:.*?=(.*)", (program.parents[1] / "CMakeCache.txt").read_text(), re.MULTILINE)[0]
+
+
+def compilers_runtime(program: Path) -> Path | None:
+    """The libstdc++ of a compiler that is newer than the system's."""
+    return Path(path) if (path := cache_entry(program, "CPACK_KAHUNA_CXX_RUNTIME")) else None
+
+
 def libraries_of(program: Path, triplet: str) -> dict[str, Path]:
     """Maps the name of each library that the program loads, directly or not, to its file."""
     found: dict[str, Path] = {}
     pending = needed_by(program) + LOADED_LATER
-    rocksdb = bundled_rocksdb(program)
+    rocksdb, runtime = bundled_rocksdb(program), compilers_runtime(program)
     folders = [*([rocksdb / "lib"] if rocksdb else []), f"/usr/lib/{triplet}", f"/lib/{triplet}", "/usr/lib"]
     while pending:
         name = pending.pop()
         if name in found or GLIBC.fullmatch(name):
             continue
-        places = [Path(folder, name) for folder in folders]
+        places = [runtime] if runtime and name == "libstdc++.so.6" else [Path(folder, name) for folder in folders]
         file = next((place for place in places if place.exists()), None)
         if file is None:
             sys.exit(f"make.py: {name} is not among the system's libraries for {triplet}; install its package")
@@ -86,8 +96,8 @@ def packages_of(files: list[Path]) -> set[str]:
     return set(owners.values())
 
 
-def write_notices(folder: Path, files: list[Path], rocksdb: Path | None) -> None:
-    files = [file for file in files if not (rocksdb and file.is_relative_to(rocksdb.resolve()))]
+def write_notices(folder: Path, files: list[Path], rocksdb: Path | None, runtime: Path | None) -> None:
+    files = [file for file in files if file != runtime and not (rocksdb and file.is_relative_to(rocksdb.resolve()))]
     shutil.copytree("/usr/share/common-licenses", folder / "common-licenses")
     system = re.findall(r'^PRETTY_NAME="(.*)"', Path("/etc/os-release").read_text(), re.MULTILINE)[0]
     index = [
@@ -109,6 +119,9 @@ def write_notices(folder: Path, files: list[Path], rocksdb: Path | None) -> None
             "This library was compiled from its unchanged source.",
             f"librocksdb.txt: {(rocksdb / 'share/SOURCE').read_text().strip()}",
         ]
+    if runtime:
+        shutil.copy("/usr/share/doc/libstdc++6/copyright", folder / "libstdc++.txt")
+        index += ["", "This library is part of the GCC that has compiled Kahuna.", f"libstdc++.txt: {runtime.name}"]
     (folder / "README").write_text("\n".join(index) + "\n")
 
 
@@ -124,6 +137,8 @@ def stage(program: Path, tree: Path, architecture: str) -> int:
     libraries = libraries_of(program, triplet)
     for name, file in libraries.items():
         shutil.copy(file, tree / "libexec/kahuna" / name)
+    if compilers_runtime(program):
+        output_of(f"{triplet}-strip", tree / "libexec/kahuna/libstdc++.so.6")
     shutil.copy(SOURCE / "README.md", doc)
     shutil.copytree(SOURCE / "docs", doc / "docs")
     shutil.copytree(
@@ -133,6 +148,7 @@ def stage(program: Path, tree: Path, architecture: str) -> int:
         doc / "notices",
         [*libraries.values(), *(Path("/usr/include", header) for header in COMPILED_IN)],
         bundled_rocksdb(program),
+        compilers_runtime(program),
     )
     for path in [tree, *tree.rglob("*")]:
         path.chmod(0o755 if path.is_dir() or path == binary else 0o644)
@@ -193,7 +209,7 @@ def commit_time() -> str:
 def main(build: Path, folder: Path) -> None:
     program = build / "bin/kahuna"
     architecture = architecture_of(program)
-    version = re.findall(r"^CMAKE_PROJECT_VERSION:.*=(.*)", (build / "CMakeCache.txt").read_text(), re.MULTILINE)[0]
+    version = cache_entry(program, "CMAKE_PROJECT_VERSION")
     folder.mkdir(parents=True, exist_ok=True)
     for outdated in [
         *folder.glob(f"kahuna-*-{architecture}.tar.gz"),

@@ -1,5 +1,15 @@
 # The Debian packages kahuna and libkahuna-dev (`./dev package`). stamp.cmake adds version and maintainer.
 set(debian ${CMAKE_CURRENT_LIST_DIR})
+# A compiler that is newer than the system's brings its own libstdc++. The package and the archive then carry that one.
+execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libstdc++.so.6 OUTPUT_VARIABLE runtime
+                OUTPUT_STRIP_TRAILING_WHITESPACE)
+file(REAL_PATH ${runtime} runtime)
+execute_process(COMMAND dpkg-query -S ${runtime} RESULT_VARIABLE has_no_package OUTPUT_QUIET ERROR_QUIET)
+if(NOT has_no_package OR NOT EXISTS ${runtime})
+  set(runtime "")
+endif()
+set(CPACK_KAHUNA_CXX_RUNTIME "${runtime}" CACHE INTERNAL "the compiler's libstdc++, unless a package owns it")
+
 set(CPACK_GENERATOR DEB)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_COMPONENTS_ALL program library)

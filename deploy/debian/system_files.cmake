@@ -14,9 +14,17 @@ if(CPACK_KAHUNA_PROGRAM)
   if(run_path AND rocksdb)
     file(COPY ${rocksdb} DESTINATION ${staged}/program/usr/lib/kahuna)
     file(COPY ${run_path}/../share/ DESTINATION ${staged}/program/usr/share/doc/kahuna/rocksdb)
-    execute_process(COMMAND patchelf --set-rpath [[$ORIGIN/../lib/kahuna]] ${staged}/program/usr/bin/kahuna
-                    COMMAND_ERROR_IS_FATAL ANY)
   endif()
+endif()
+if(CPACK_KAHUNA_CXX_RUNTIME)
+  file(MAKE_DIRECTORY ${staged}/program/usr/lib/kahuna)
+  execute_process(COMMAND strip -o ${staged}/program/usr/lib/kahuna/libstdc++.so.6 ${CPACK_KAHUNA_CXX_RUNTIME}
+                  COMMAND_ERROR_IS_FATAL ANY)
+  file(COPY_FILE /usr/share/doc/libstdc++6/copyright ${staged}/program/usr/share/doc/kahuna/libstdc++.copyright)
+endif()
+if(EXISTS ${staged}/program/usr/lib/kahuna)
+  execute_process(COMMAND patchelf --set-rpath [[$ORIGIN/../lib/kahuna]] ${staged}/program/usr/bin/kahuna
+                  COMMAND_ERROR_IS_FATAL ANY)
 endif()
 
 string(TIMESTAMP date "%a, %d %b %Y %H:%M:%S +0000" UTC)

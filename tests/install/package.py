@@ -40,6 +40,9 @@ def unpack():
         assert re.match(r".rw.r-.r-. root/root", line), line
     run("dpkg-deb", "-R", program, ROOT)
     assert (ROOT / (ROOT / "DEBIAN/conffiles").read_text().strip("/\n")).is_file()
+    # Another machine has only the libraries of packages, and those that this package carries.
+    runtime = pathlib.Path(re.findall(r"libstdc\+\+\S* => (\S+)", run("ldd", KAHUNA))[0]).resolve()
+    assert runtime.is_relative_to(ROOT.resolve()) or run("dpkg-query", "-S", runtime), runtime
 
 
 def check_manuals():
