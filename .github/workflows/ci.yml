@@ -26,6 +26,10 @@ jobs:
         with:
           distribution: temurin
           java-version: 25
+      - uses: actions/setup-python@v5 # it reads .python-version
+      - run: |
+          curl -fsSL https://archive.apache.org/dist/maven/maven-3/3.10.3/binaries/apache-maven-3.10.3-bin.tar.gz | tar -xzC /opt
+          echo /opt/apache-maven-3.10.3/bin >>"$GITHUB_PATH"
       - uses: actions/cache@v4
         with:
           path: |
