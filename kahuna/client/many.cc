@@ -115,6 +115,16 @@ void get_many(Client& client, std::vector<std::string> keys, All<std::optional<V
       std::move(done));
 }
 
+void read_many(Client& client, std::vector<std::string> keys, All<std::optional<Found>> done) {
+  const size_t count = keys.size();
+  gather<std::optional<Found>>(
+      count,
+      [&client, keys = std::move(keys)](size_t place, auto result) {
+        read(client, keys[place], {}, std::move(result));
+      },
+      std::move(done));
+}
+
 void exists_many(Client& client, std::vector<std::string> keys, All<ExistsReply> done) {
   const size_t count = keys.size();
   gather<ExistsReply>(

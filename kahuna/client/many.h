@@ -16,6 +16,8 @@ template <class T>
 using All = Callback<void(std::vector<Result<T>>)>;
 
 void get_many(Client& client, std::vector<std::string> keys, All<std::optional<Value>> done);
+// With each key's time to live and lease.
+void read_many(Client& client, std::vector<std::string> keys, All<std::optional<Found>> done);
 void exists_many(Client& client, std::vector<std::string> keys, All<ExistsReply> done);
 void set_many(Client& client, std::vector<std::pair<std::string, std::string>> items,
               PutOptions options, All<WriteReply> done);

@@ -38,6 +38,7 @@ class SharedKeys : public SharedCluster {
 TEST_F(SharedKeys, ExpireWhenTheirTimeIsOver) {
   expect({"put", "short", "v", "--ttl", "300ms"}, "revision 0\n");
   EXPECT_TRUE(await_gone("short"));
+  EXPECT_TRUE(run({"put", "short", "v", "--if-revision", "0"}).err.contains("has expired"));
   expect({"put", "short", "v"}, "revision 1\n");
   expect({"put", "long", "v", "--ttl", "1h"}, "revision 0\n");
   const double left = std::stod(json({"get", "long"})["ttl_ms"].text);
@@ -45,6 +46,7 @@ TEST_F(SharedKeys, ExpireWhenTheirTimeIsOver) {
   EXPECT_LE(left, 3'600'000);
   expect({"put", "long", "w", "--keep-ttl"}, "revision 1\n");
   EXPECT_FALSE(json({"get", "long"})["ttl_ms"].text.empty());
+  EXPECT_FALSE(json({"get", "long", "short"})["items"].items.at(0)["ttl_ms"].text.empty());
   expect({"persist", "long"}, "");
   EXPECT_TRUE(json({"get", "long"})["ttl_ms"].text.empty());
   expect({"extend", "long", "200ms"}, "");

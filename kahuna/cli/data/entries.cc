@@ -101,9 +101,8 @@ Result<KeyEntry> entry_of(NamedFields fields, const Json& object, bool for_keysp
     return bad_entry("call the field of Redis' database 'redis_db', or remove it");
   if (fields.contains("ttl"))
     return bad_entry(
-        "a field such as 'ttl' or 'expires' has no unit; call it 'ttl_ms' and give milliseconds, "
-        "or "
-        "remove it");
+        "a field such as 'ttl', 'pttl' or 'expires' has no unit; call it 'ttl_ms' and give "
+        "milliseconds, or remove it");
   std::string_view ttl = console::trimmed(fields["ttl_ms"]);
   if (ttl.empty() && entry.lease != 0) return bad_entry("an entry with a 'lease' needs 'ttl_ms'");
   if (ttl.empty()) return entry;

@@ -41,10 +41,16 @@ void print_write(const client::WriteReply& reply, bool json) {
 }
 
 // Prints the outcome of a conditional write, and returns the exit status. `done`: "written".
-int report_write(const client::WriteReply& reply, bool json, std::string_view done) {
+int report_write(const client::WriteReply& reply, const client::SetOptions& conditions, bool json,
+                 std::string_view done) {
   print_write(reply, json);
   if (reply.done) return kSuccess;
-  if (!json)
+  const bool is_gone =
+      conditions.if_revision == reply.revision && !conditions.if_value && !conditions.if_absent;
+  if (!json && is_gone)
+    console::print_error("kahuna: not {}: the key has expired or is missing; 'put --nx' creates it\n",
+                         done);
+  else if (!json)
     console::print_error("kahuna: not {}: a condition did not hold; the key is at revision {}\n",
                          done, reply.revision.value());
   return kNegative;
@@ -145,7 +151,7 @@ class PutVerb final : public Verb {
         client::put(client, key_, value_, how_, done);
     });
     if (!reply) return failed(reply.error(), connect);
-    return report_write(*reply, connect.json, "written");
+    return report_write(*reply, how_.conditions, connect.json, "written");
   }
 
  private:
@@ -222,17 +228,10 @@ class GetVerb final : public Verb {
       if (connect.json) print_json(Object().truth("found", false));
       return kNegative;
     }
-    const client::Found& found = **reply;
-    const client::Value& value = found.value;
     if (connect.json) {
-      Object out;
-      out.truth("found", true).text_or_bytes("value", value.value);
-      out.number("revision", value.revision.value()).number("stamp", value.stamp.value());
-      out.append(version_fields(value.version));
-      out.append(expiry_fields(found.ttl.value_or(Duration()), found.lease));
-      print_json(out);
+      print_json(fields_of(**reply));
     } else {
-      console::write(value.value);
+      console::write((*reply)->value.value);
       if (!raw_) console::write("\n");
     }
     return kSuccess;
@@ -241,17 +240,23 @@ class GetVerb final : public Verb {
  private:
   int run_many(World& world, const ConnectOptions& connect) const {
     const std::vector<std::string> keys = keys_of(key_, more_);
-    return print_all<std::optional<client::Value>>(
+    return print_all<std::optional<client::Found>>(
         world, connect, keys,
-        [&](auto& client, auto done) { client::get_many(client, keys, std::move(done)); },
-        [](const std::optional<client::Value>& value) {
-          if (!value) return Shown{std::nullopt, Object().truth("found", false), false};
-          return Shown{value->value, Object()
-                                         .truth("found", true)
-                                         .text_or_bytes("value", value->value)
-                                         .number("revision", value->revision.value())
-                                         .append(version_fields(value->version))};
+        [&](auto& client, auto done) { client::read_many(client, keys, std::move(done)); },
+        [](const std::optional<client::Found>& found) {
+          if (!found) return Shown{std::nullopt, Object().truth("found", false), false};
+          return Shown{found->value.value, fields_of(*found)};
         });
+  }
+
+  static Object fields_of(const client::Found& found) {
+    const client::Value& value = found.value;
+    Object out;
+    out.truth("found", true).text_or_bytes("value", value.value);
+    out.number("revision", value.revision.value()).number("stamp", value.stamp.value());
+    out.append(version_fields(value.version));
+    out.append(expiry_fields(found.ttl.value_or(Duration()), found.lease));
+    return out;
   }
 
   std::string key_, as_of_;
@@ -295,7 +300,7 @@ class DeleteVerb final : public Verb {
       print_write(*reply, connect.json);
       return reply->done ? kSuccess : kNegative;
     }
-    return report_write(*reply, connect.json, "deleted");
+    return report_write(*reply, conditions_, connect.json, "deleted");
   }
 
  private:
