@@ -7,7 +7,6 @@
 #include "kahuna/client/locks.h"
 #include "kahuna/client/sequences.h"
 #include "kahuna/client/transactions.h"
-#include "kahuna/node/api/reports.h"
 #include "runtime/probe.h"
 #include "schemas/kinds_generated.h"
 #include "sim/models/model_test.h"
@@ -228,7 +227,7 @@ class LimitModel {
 
   bool has_holds() {
     const auto holds = test_.call<client::Reply>("list the holds", [&](auto done) {
-      test_.client().ask({.kind = uint8_t(wire::RequestKind::Hold), .limit = node::kListHolds},
+      test_.client().ask({.kind = uint8_t(wire::RequestKind::Reports), .key = "holds"},
                          std::move(done));
     });
     return holds.body.contains("version");

@@ -120,6 +120,8 @@ struct Subscription {
 struct Transcript {
   // Wall clocks differ by less than kWallErrorMs, so the model can predict EXPIREAT and its like.
   bool has_right_clocks = false;
+  // They also run at nearly the same rate, so the members' median does not step after a restart.
+  bool has_steady_clocks = false;
   // Each deletion leaves a tombstone until the run ends, so WATCH notices a key that came and went.
   bool keeps_deletions = true;
   std::deque<Session> sessions;

@@ -19,7 +19,7 @@ class ValueRound : public Round {
   void run() {
     expect("FLUSHDB", "OK");
     // A step of the clocks ends any deadline.
-    if (caller().transcript().has_right_clocks && random().chance(2, 3)) return expire_fields();
+    if (caller().transcript().has_steady_clocks && random().chance(2, 3)) return expire_fields();
     if (random().chance(1, 2) && std::exchange(caller().transcript().affords_bitmap, false))
       return set_bits();
     count_elements();

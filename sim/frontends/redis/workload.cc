@@ -155,6 +155,8 @@ void prepare(const Spec& spec, WorkloadState& state, const FaultSet& faults,
                                 !faults.has(FaultKind::kClockFreeze) &&
                                 !faults.has(FaultKind::kClockLeap);
   const auto transcript = std::make_shared<Transcript>(has_right_clocks);
+  constexpr uint32_t kSteadyPpbMax = 1'000'000;
+  transcript->has_steady_clocks = has_right_clocks && world.clock.drift_ppb_max <= kSteadyPpbMax;
   transcript->keeps_deletions = !state.workload.may_lack(kQueueLevel) &&
                                 state.workload.limits.forget_after > Duration::seconds(600);
   transcript->queue_rounds =
