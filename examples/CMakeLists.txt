@@ -1,5 +1,5 @@
 # A project of its own, which uses the installed library.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.25...4.4)
 project(kahuna_examples LANGUAGES CXX)
 
 find_package(kahuna 0.1 REQUIRED)

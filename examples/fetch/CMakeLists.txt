@@ -1,5 +1,5 @@
 # The client example without an installed library: CMake fetches Kahuna and builds the parts that the client needs.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.25...4.4)
 project(kahuna_fetched LANGUAGES CXX)
 
 if(NOT KAHUNA_REPOSITORY OR NOT KAHUNA_COMMIT)

@@ -21,7 +21,7 @@ FILES = {
         [ -d build/release ] || cmake -G Ninja -B build/release
         shift 2; ninja -C build/release "$@" """,
     "cmake/packages.sh": 'need() { echo "$@" >>apt.log; }',
-    "CMakeLists.txt": """cmake_minimum_required(VERSION 3.25)
+    "CMakeLists.txt": """cmake_minimum_required(VERSION 3.25...4.4)
         set(CMAKE_CXX_COMPILER_FORCED ON)
         project(tiny CXX)
         enable_testing()
