@@ -87,7 +87,7 @@ class Transaction {
   }
 
  private:
-  enum class Written : uint8_t { kNothing, kTtl, kValue, kRecreated };
+  enum class Written : uint8_t { kNothing, kTtl, kValue, kValueAndRemoval };
 
   void expect(bool is_right, std::string_view part, size_t key) {
     if (!is_right && !mismatch_) mismatch_ = {part, key, comparisons_};
@@ -152,8 +152,9 @@ class Transaction {
   }
 
   Record& write(size_t key, Type type) {
-    const bool was_removed = written_[key] >= Written::kValue && !records_[key].exists();
-    written_[key] = std::max(written_[key], was_removed ? Written::kRecreated : Written::kValue);
+    const bool does_both =
+        written_[key] >= Written::kValue && records_[key].exists() == (type == Type::kNone);
+    written_[key] = std::max(written_[key], does_both ? Written::kValueAndRemoval : Written::kValue);
     records_[key].type = type;
     return records_[key];
   }
@@ -246,9 +247,9 @@ class Transaction {
     else if (record.was_absent)
       record.revision_min +=
           revisions_of_new_key(record.exists()) - revisions_of_new_key(before.exists());
-    const bool is_replaced =
-        is_of_redis && before.exists() && written_[key] == Written::kRecreated;
-    record.revision_max += is_fleeting || is_replaced ? 2 : 1;
+    const bool may_write_twice =
+        is_fleeting || (is_of_redis && before.exists() && written_[key] == Written::kValueAndRemoval);
+    record.revision_max += may_write_twice ? 2 : 1;
     record.watches = record.exists() ? 0 : record.watches_of_absence;
     record.open_commit_end = call_.may_share_commit ? call_.ended : 0;
   }

@@ -2,7 +2,7 @@
 //
 //   RM1 a commit raises the revision of a key once, unless it changes only the time to live. The
 //       end of a lease raises it too, and an expiry does not. A commit of Redis raises it twice if
-//       it creates and deletes the key, and may do so if it deletes and creates the key;
+//       it creates and deletes the key, and may do so if it puts and deletes an existing one;
 //   RM2 each write gives the key a version above all that reads have shown;
 //   RM3 a put sets the key's lease, unless it keeps the time to live. A rename or copy frees its
 //       target, and refuses a source with a lease. All other writes keep the lease;
