@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "kahuna/node/options.h"
-#include "kahuna/node/replica/observer.h"
+#include "kahuna/node/replica/state/observer.h"
 
 namespace kahuna::node {
 

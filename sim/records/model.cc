@@ -154,7 +154,8 @@ class Transaction {
   Record& write(size_t key, Type type) {
     const bool does_both =
         written_[key] >= Written::kValue && records_[key].exists() == (type == Type::kNone);
-    written_[key] = std::max(written_[key], does_both ? Written::kValueAndRemoval : Written::kValue);
+    written_[key] =
+        std::max(written_[key], does_both ? Written::kValueAndRemoval : Written::kValue);
     records_[key].type = type;
     return records_[key];
   }
@@ -247,8 +248,8 @@ class Transaction {
     else if (record.was_absent)
       record.revision_min +=
           revisions_of_new_key(record.exists()) - revisions_of_new_key(before.exists());
-    const bool may_write_twice =
-        is_fleeting || (is_of_redis && before.exists() && written_[key] == Written::kValueAndRemoval);
+    const bool may_write_twice = is_fleeting || (is_of_redis && before.exists() &&
+                                                 written_[key] == Written::kValueAndRemoval);
     record.revision_max += may_write_twice ? 2 : 1;
     record.watches = record.exists() ? 0 : record.watches_of_absence;
     record.open_commit_end = call_.may_share_commit ? call_.ended : 0;

@@ -14,7 +14,9 @@ Operation Generator::operation(std::string_view key, uint64_t arrival, Function 
 
 void Generator::read(std::string_view key, Issuer::Done done) {
   const OperationNumber number = issuer_.begin(operation(key, kNoArrival, Function::kRead));
-  const auto to_reply = [](const client::ExistsReply& found) { return Reply{.done = found.exists}; };
+  const auto to_reply = [](const client::ExistsReply& found) {
+    return Reply{.done = found.exists};
+  };
   issuer_.client().exists(key, std::nullopt, record(number, to_reply, std::move(done)));
 }
 

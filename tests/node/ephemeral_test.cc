@@ -225,8 +225,8 @@ TEST_F(EphemeralTest, ReadsTheHistoryOfSavedRevisions) {
   for (int i = 0; i < 20; ++i) put("k", std::string(100'000, 'v'));
   constexpr auto kHistory = partition::CommandKind(wire::RequestKind::History);
   const std::string body = make_body([](auto& builder) { return keys::CreateHistory(builder); });
-  const auto answer = store_->serve(
-      {.query = {.kind = kHistory, .key = "k", .body = body}, .ephemeral = true});
+  const auto answer =
+      store_->serve({.query = {.kind = kHistory, .key = "k", .body = body}, .ephemeral = true});
   ASSERT_TRUE(answer.has_value());
   const auto history = Body<keys::Versions>::read(answer->body);
   ASSERT_TRUE(history.has_value());

@@ -200,7 +200,9 @@ Result<ServerSecurity> check_server_security(ServerSecurity settings, bool is_al
   for (const std::string& name : parts_of(settings.without_tls)) {
     RETURN_IF_ERROR(one_of("--without-tls", name, {"http", "redis", "etcd"}));
     // g++ 16 miscompiles `(condition ? a : b) = {}` for an aggregate.
-    TlsFiles& port = name == "http" ? settings.http : name == "redis" ? settings.redis : settings.etcd;
+    TlsFiles& port = name == "http"    ? settings.http
+                     : name == "redis" ? settings.redis
+                                       : settings.etcd;
     port = TlsFiles();
   }
   return settings;

@@ -48,8 +48,8 @@ int report_write(const client::WriteReply& reply, const client::SetOptions& cond
   const bool is_gone =
       conditions.if_revision == reply.revision && !conditions.if_value && !conditions.if_absent;
   if (!json && is_gone)
-    console::print_error("kahuna: not {}: the key has expired or is missing; 'put --nx' creates it\n",
-                         done);
+    console::print_error(
+        "kahuna: not {}: the key has expired or is missing; 'put --nx' creates it\n", done);
   else if (!json)
     console::print_error("kahuna: not {}: a condition did not hold; the key is at revision {}\n",
                          done, reply.revision.value());

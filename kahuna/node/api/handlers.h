@@ -55,8 +55,8 @@ enum class Place : uint8_t {
 };
 enum class Sender : uint8_t { kClient, kNode, kOtherNode };  // kClient includes the nodes
 enum class Effect : uint8_t {
-  kReads,   // the response needs room at its responder
-  kWrites,  // a lost response means an unknown outcome
+  kReads,    // the response needs room at its responder
+  kWrites,   // a lost response means an unknown outcome
   kControls  // the response is small, and is sent also to a responder without room
 };
 

@@ -14,7 +14,7 @@
 #include "kahuna/node/api/meter.h"
 #include "kahuna/node/api/clients/user_limits.h"
 #include "kahuna/node/cluster/roster.h"
-#include "kahuna/node/replica/replica_status.h"
+#include "kahuna/node/replica/state/replica_status.h"
 #include "kahuna/node/replica/state/stages.h"
 
 namespace kahuna::node {

@@ -2,9 +2,9 @@
 #pragma once
 
 #include "kahuna/node/api/options.h"
-#include "kahuna/node/replica/replica_status.h"
 #include "kahuna/node/replica/state/group_table.h"
 #include "kahuna/node/replica/state/placements.h"
+#include "kahuna/node/replica/state/replica_status.h"
 
 namespace kahuna::node {
 

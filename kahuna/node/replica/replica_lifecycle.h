@@ -14,11 +14,11 @@
 #include "kahuna/node/replica/damage_reports.h"
 #include "kahuna/node/replica/log_writer.h"
 #include "kahuna/node/replica/maintenance.h"
-#include "kahuna/node/replica/observer.h"
 #include "kahuna/node/replica/options.h"
 #include "kahuna/node/replica/range_claims.h"
 #include "kahuna/node/replica/snapshot_installer.h"
 #include "kahuna/node/replica/state/group_table.h"
+#include "kahuna/node/replica/state/observer.h"
 #include "kahuna/node/replica/state/placements.h"
 #include "kahuna/partition/indexes/head_pool.h"
 
