@@ -11,6 +11,7 @@
 #include "kahuna/client/watch.h"
 #include "kahuna/keyspace/messages.h"
 #include "kahuna/partition/state/dump.h"
+#include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
 #include "sim/cluster/restore_bucket.h"
 
@@ -70,6 +71,7 @@ class Restore::Operator {
         RETURN_IF_ERROR(take(s, options));
         return TakenBackup();
       });
+      if (!kept_backups) break;
       kept_backups = check_backups(
           *bucket, retention_.seconds == 0 ? std::min<size_t>(retention_.count, number) : number);
     }
@@ -277,9 +279,17 @@ class Restore::Operator {
   }
 
   Result<backup::Summary> take(Suspend s, const backup::TakeOptions& options) {
+    // The workload `snapshots` checks that a strict snapshot keeps the order of all writes.
+    const auto note_strict = [this](Suspend its, client::Request request) {
+      const bool is_strict = request.body == txn::kStrictTimestamp;
+      Result<client::Reply> reply = ask(its, std::move(request));
+      if (reply && is_strict) strict_snapshot_ = reply->version;
+      return reply;
+    };
     ASSIGN_OR_RETURN(const backup::Rotated rotated,
-                     backup::rotate(s, host_, std::bind_front(&Operator::ask, this), options,
-                                    retention_, known_));
+                     backup::rotate(s, host_, note_strict, options, retention_, known_));
+    if (rotated.summary.at != strict_snapshot_)
+      kept_backups = broken_promise("a backup has read no strict snapshot");
     return rotated.summary;
   }
 
@@ -329,6 +339,7 @@ class Restore::Operator {
   uint64_t clients_ = 0, owners_ = 0;
   std::map<std::string, int64_t> numbers_;  // the last of each lock and of the keyspace
   std::string token_;
+  Timestamp strict_snapshot_;  // the last one
   backup::Retention retention_;
   backup::Catalog known_;
 };

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <memory>
+#include <set>
 
 #include "runtime/sync.h"
 
@@ -18,10 +19,11 @@ class ListingRace : public Round {
 
   void run() {
     expect("FLUSHDB", "OK");
-    if (random().chance(1, 2))
-      take_seats();
-    else
-      flush_beside_writers();
+    switch (random().below(3)) {
+      case 0: return take_seats();
+      case 1: return flush_beside_writers();
+      default: return list_own_writes();
+    }
   }
 
  private:
@@ -72,6 +74,28 @@ class ListingRace : public Round {
     require(found == Texts{"0", "1", "2"},
             fmt::format("clients that then count 0, 1 and 2 seats, not {}", fmt::join(found, " ")));
     expect("DBSIZE", std::to_string(kClients));
+  }
+
+  // LRC3.
+  void list_own_writes() {
+    constexpr std::array kChanges{"SET k{} 1",  "DEL k{}",      "PEXPIRE k{} 9000000",
+                                  "PERSIST k{}", "APPEND k{} 1", "PEXPIRE k{} 0"};
+    std::set<uint64_t> keys{0, 1, 2};
+    expect("MSET k0 1 k1 1 k2 1", "OK");
+    for (int round = 0; round < 3; ++round) {
+      std::string text = "MULTI";
+      for (int i = 0; i < 3; ++i) {
+        const uint64_t key = random().below(4);
+        const std::string_view change = kChanges.at(random().below(kChanges.size()));
+        text += ";" + fmt::format(fmt::runtime(change), key);
+        if (change.ends_with(" 1")) keys.insert(key);
+        if (change.starts_with("DEL") || change.ends_with(" 0")) keys.erase(key);
+      }
+      const Texts replies = call(text + ";DBSIZE;EVAL return#redis.call('keys','k*') 0;EXEC");
+      const std::string count = std::to_string(keys.size());
+      require(replies.size() == 5 && replies[3] == count && replies[4] == count,
+              fmt::format("{} keys after the transaction's own writes", count));
+    }
   }
 
   // LRC2. Each transaction counts in two keys, and adds a key of its own.

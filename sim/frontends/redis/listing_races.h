@@ -2,7 +2,8 @@
 // round owns a database, and several clients use it at once.
 //
 //   LRC1 transactions that count the keys and add one each find different numbers;
-//   LRC2 a flush leaves all of a concurrent transaction's writes, or none.
+//   LRC2 a flush leaves all of a concurrent transaction's writes, or none;
+//   LRC3 a listing shows the earlier writes of its own transaction.
 #pragma once
 
 #include "sim/frontends/redis/round.h"
