@@ -11,6 +11,7 @@ import sys
 import threading
 import time
 import unittest
+import urllib.request
 from collections.abc import Iterator
 from typing import Any
 
@@ -218,7 +219,9 @@ class Follow(unittest.TestCase):
         self.node("DEL", "timed", "list")
         self.cluster.run("undo", "--db", 0, "--as-of", version)
         self.assertLess(self.cluster.json("get", "timed")["ttl_ms"], 5_100_000)
-        self.assertNotIn("ttl_ms", self.cluster.json("get", "list"))
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with opener.open(f"http://{self.cluster.nodes[0].address('http')}/v1/keys/list?stored_form") as stored:
+            self.assertNotIn("x-kahuna-expires-ms", stored.headers)
 
     def test_a_flush_of_one_database_removes_its_followed_keys(self) -> None:
         with Client(self.port) as source, Client(self.cluster.ports("redis")[0]) as node:

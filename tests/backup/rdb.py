@@ -194,7 +194,6 @@ class Rdb(unittest.TestCase):
         self.assertEqual(state(self.node), {})
         self.load(lines.encode())
         self.expect_same_data()
-        self.load(file)  # so that FLUSHALL deletes the strings
 
     def test_cut_headers_and_other_compressions_are_refused(self) -> None:
         file = self.save()

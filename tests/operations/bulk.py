@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Undo and import finish their job, or say what they have left."""
 
+import json
 import os
 import pathlib
 import sys

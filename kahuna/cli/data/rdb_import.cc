@@ -59,6 +59,7 @@ class RdbImport {
               .ttl_ms.value_or(0);
       ASSIGN_OR_RETURN(rdb::WholeValue whole,
                        rdb::read_whole(pages, entry.key, std::exchange(entry.value, {})));
+      entry.is_of_redis = true;
       set_value(entry, std::move(whole));
       console::write(json_line(entry));
       return {};

@@ -17,7 +17,7 @@ constexpr size_t kHistoryRowsMax = 256, kHistoryBytesMax = size_t{8} << 20U;
 Result<> ReadableHistory::walk(const std::string& position,
                                const std::function<bool(const Head&, bool)>& take) const {
   const KeptValues values = limits_.retention ? limits_.retention->for_reads() : KeptValues();
-  // An ephemeral store keeps nothing for a time.
+  // An ephemeral store keeps nothing for a time, but its last revisions also across a deletion.
   const engine::Retention of_engine = engine_.kept();
   const bool is_ephemeral = of_engine.horizon == kLatest;
   uint32_t newer = 0;
@@ -28,7 +28,7 @@ Result<> ReadableHistory::walk(const std::string& position,
     if (is_history_gap(head.fields)) return take(head, true);
     const engine::Retention kept =
         is_ephemeral ? of_engine : values.of(position, head.fields, head.value);
-    const bool is_deleted = deleted_at != kLatest && deleted_at <= kept.horizon;
+    const bool is_deleted = !is_ephemeral && deleted_at != kLatest && deleted_at <= kept.horizon;
     const bool is_too_old = newer > 0 && newer >= kept.revisions && replaced_at <= kept.horizon;
     ++newer;
     if (!head.alive) deleted_at = head.version;

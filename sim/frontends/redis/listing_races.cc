@@ -78,7 +78,7 @@ class ListingRace : public Round {
 
   // LRC3.
   void list_own_writes() {
-    constexpr std::array kChanges{"SET k{} 1",  "DEL k{}",      "PEXPIRE k{} 9000000",
+    constexpr std::array kChanges{"SET k{} 1",   "DEL k{}",      "PEXPIRE k{} 9000000",
                                   "PERSIST k{}", "APPEND k{} 1", "PEXPIRE k{} 0"};
     std::set<uint64_t> keys{0, 1, 2};
     expect("MSET k0 1 k1 1 k2 1", "OK");
