@@ -34,7 +34,8 @@ QUICK = "--repl-diskless-sync-delay", 0, "--repl-backlog-size", "64mb"
 class Follow(unittest.TestCase):
     def setUp(self) -> None:
         size = 3 if "kills" in self.id() else 1
-        self.cluster = self.enterContext(Cluster(PROGRAM, size, protocols=["redis"], flags=["--partitions", 4]))
+        protocols = ["redis", "http"]
+        self.cluster = self.enterContext(Cluster(PROGRAM, size, protocols=protocols, flags=["--partitions", 4]))
         self.server, self.port = self.enterContext(redis_server(*QUICK, "--databases", 17, program=SERVER))
         self.url = f"redis://127.0.0.1:{self.port}"
         self.redis = self.enterContext(Client(self.port))
