@@ -88,6 +88,9 @@ class InDirectory(WithBackups):
         self.done("delete", "gone")
         self.await_backup()
         self.assertEqual((self.metric("interval_seconds"), self.metric("failing")), (1, 0))
+        # A backup that overlaps with "off" may end, and then holds no schedule.
+        self.done("backup", "schedule", str(target), "--every=1h", "--keep=2", "--full-every=2")
+        until("no backup runs", lambda: not self.last()["running_on"])
         self.stop_schedule()
         kinds = [each["kind"] for each in self.json("backup", "check", str(target), f"--key-file={key}")["backups"]]
         self.assertRegex(" ".join(kinds), "^full incremental( full( incremental)?)?$")  # "off" may cancel a removal
