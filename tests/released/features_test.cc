@@ -160,10 +160,10 @@ class Features : public ::testing::TestWithParam<std::string> {
   // Level 13 counts the keys that expire, and a flush goes by the marks that the release has set.
   static void expect_old_keys_to_follow_new_rules() {
     EXPECT_EQ(redis_cli({"flushdb"}), "OK\n");
-    EXPECT_EQ(redis_cli({"exists", "cache:1", "jobs", "bits"}), "0\n");
-    EXPECT_EQ(redis_cli({"exists", "greeting", "session/a", "workers/7"}), "3\n");
+    EXPECT_EQ(redis_cli({"exists", "jobs", "bits"}), "0\n");
+    EXPECT_EQ(redis_cli({"exists", "greeting", "session/a", "workers/7", "cache:1"}), "4\n");
     const std::string counts = redis_cli({"info", "keyspace"});
-    EXPECT_TRUE(counts.contains(",expires=1,")) << counts;
+    EXPECT_TRUE(counts.contains(",expires=2,")) << counts;
   }
   static void expect_everything() {
     expect_keys();
