@@ -259,18 +259,23 @@ void lease_of_a_joint_configuration(Stage& s) {
   s.prove("the old voters elected another while one led with most of the new", met >= 1);
 }
 
+// These clocks are too far off for a measure of downtime.
 constexpr std::string_view kLease =
     "reads=lease,clock-drift-ppm-max=200000,rate=1000,processes=40,mix.get=60,snapshot-part-bytes="
-    "262144";
+    "262144,counts-downtime=off";
 constexpr std::string_view kLeaseSlowly =
     "reads=lease,clock-drift-ppm-max=200000,rate=1000,processes=40,mix.get=60,quiesce=off,"
-    "snapshot-part-bytes=262144,raft-pace-percent=200,expiry=0,leases=0";
+    "snapshot-part-bytes=262144,raft-pace-percent=200,expiry=0,leases=0,"
+    "counts-downtime=off";
 constexpr std::string_view kLeaseVaries =
     "reads=lease,clock-drift-ppm-max=200000,rate=1000,processes=40,mix.get=60,quiesce=off,"
-    "snapshot-part-bytes=262144,raft-pace-percent=200,timeouts-vary=on,expiry=0,leases=0";
+    "snapshot-part-bytes=262144,raft-pace-percent=200,timeouts-vary=on,expiry=0,leases=0,"
+    "counts-downtime=off";
 constexpr std::string_view kLeaseJoint =
-    "nodes=5,reads=lease,clock-drift-ppm-max=200000,rate=1000,processes=40,mix.get=60,timeout=2s";
-constexpr std::string_view kQuorum = "reads=quorum,rate=300,mix.get=60,clients=4";
+    "nodes=5,reads=lease,clock-drift-ppm-max=200000,rate=1000,processes=40,mix.get=60,timeout=2s,"
+    "counts-downtime=off";
+constexpr std::string_view kQuorum =
+    "reads=quorum,rate=300,mix.get=60,clients=4,counts-downtime=off";
 
 constexpr Scenario kLeaseScenarios[] = {
     {"lease-drift", "T-17", "leases between clocks that are as far apart as allowed", kLease, "",

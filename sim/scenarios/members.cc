@@ -608,7 +608,7 @@ constexpr Scenario kMembersScenarios[] = {
      stays_without_a_state},
     {"remove-stale-leader", "M-19",
      "a removed member calls a leader with a frozen clock and an old member list",
-     "nodes=5,reads=quorum,quiesce=off,inflight-bytes-max=16384,timeout=2s", "",
+     "nodes=5,reads=quorum,quiesce=off,inflight-bytes-max=16384,timeout=2s,counts-downtime=off", "",
      asks_a_leader_of_the_past},
 };
 

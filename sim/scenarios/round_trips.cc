@@ -111,7 +111,8 @@ class TripTable {
   void check_pipelines() {
     row("pipeline: 20 MULTI, each with a SELECT behind it", {2, 4, 6},
         repeated({"MULTI", "INCR count#", "HSET user# seen 1", "EXEC", "SELECT 0"}));
-    row("pipeline: 20 SET, 20 PUBLISH", {3, 4, 6}, repeated({"SET key# 1", "PUBLISH news #"}));
+    // A message leaves before the next write, so each pair is a batch of its own.
+    row("pipeline: 20 SET, 20 PUBLISH", {40, 60, 60}, repeated({"SET key# 1", "PUBLISH news #"}));
     row("pipeline: 40 GET in two databases", {2, 2, 3},
         repeated({"SELECT 1", "GET key#", "SELECT 0", "GET key#"}));
     row("pipeline: 20 MGET", {2, 3, 6}, repeated({"MGET key# count#"}));

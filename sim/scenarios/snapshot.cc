@@ -303,7 +303,7 @@ constexpr std::string_view kSuperseded =
     "snapshot-part-bytes=300,keys=40,mix.delete=0";
 
 constexpr std::string_view kFive =
-    "retention=500ms,revisions=1,"
+    "retention=500ms,revisions=1,counts-downtime=off,"
     "nodes=5,groups=1,rate=300,reads=quorum,loop-frame-bytes=33554432,log-keep-bytes=0,log-keep-"
     "entries=5,flush-interval=200ms,save-entries=1,"
     "snapshot-part-bytes=1,keys=40,clients=4,processes=40,slow-disk-after-ms=0";

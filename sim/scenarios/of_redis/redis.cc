@@ -348,12 +348,12 @@ void leased_keys_in_transactions(Stage& s) {
   call([&](Host&, auto done) {
     client::grant_lease(*native, kNativeLease, Duration::seconds(3600), {}, done);
   });
-  for (const char* key : {"put", "expires", "persists", "scripted"})
+  for (const char* key : {"put", "kept", "expires", "persists", "scripted"})
     call([&](Host&, auto done) {
       client::put_under_lease(*native, key, "1", kNativeLease, {}, done);
     });
   RedisConnection redis(s, s.random().below(3));
-  must_answer(s, redis, {"SET put 2 KEEPTTL GET"}, "1");
+  must_answer(s, redis, {"SET put 2 GET", "SET kept 2 KEEPTTL GET"}, "1 | 1");
   redis.call({"MULTI", "INCR expires", "EXPIRE expires 3600", "EXPIRE persists 3600",
               "INCR persists", "PERSIST persists", "EXEC"});
   call([&](Host& host, auto done) {
@@ -363,7 +363,7 @@ void leased_keys_in_transactions(Stage& s) {
   call([&](Host&, auto done) { client::revoke_lease(*native, kNativeLease, {}, done); });
   s.run(Duration::seconds(10));
   RedisConnection reader(s, s.random().below(3));
-  must_answer(s, reader, {"GET put", "EXISTS expires persists scripted"}, "2 | 0");
+  must_answer(s, reader, {"GET put", "EXISTS kept expires persists scripted"}, "2 | 0");
   s.as_client([&](Host&) { native.reset(); });
 }
 

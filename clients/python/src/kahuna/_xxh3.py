@@ -80,7 +80,7 @@ def _long(data: bytes, size: int) -> int:
                 sums[lane] = (sums[lane] ^ sums[lane] >> 47 ^ key) * _P32[0] & _MASK
     add_stripe(size - 64, 121)
     keyed = [each ^ key for each, key in zip(sums, unpack_from("<8Q", _SECRET, 11))]
-    return _avalanche(size * _P64[0] + sum(map(_fold, keyed[::2], keyed[1::2])))
+    return _avalanche(size * _P64[0] + sum(map(_fold, keyed[::2], keyed[1::2], strict=True)))
 
 
 def xxh3(data: bytes) -> int:
