@@ -9,7 +9,7 @@
 // C3 the watermark of every reply is remembered and sent with every later request, as is the highest
 //    version that was read or written: what this client writes next comes after it in every snapshot;
 // C4 leaders are learned from Response.route (ranges of positions) and asked directly the next time;
-// C5 at most `in_flight_max` operations; beyond it kOverloaded, except for the release of a lock;
+// C5 at most `in_flight_max` operations; beyond it kOverloaded, except for watches and the release of a lock;
 // C6 requests leave a silent node (net/codec/silence.h) for one that answers, twice at most;
 // C7 one reachable endpoint is enough. While a connection works, a request waits 50 ms at most for
 //    another, and not at all for an address that has failed;

@@ -108,8 +108,9 @@ Operation* Dispatcher::admit(wire::RequestKind kind, std::string_view key,
     return nullptr;
   }
   // Nobody repeats a refused release, and its lock would stop other clients until it expires.
-  const bool is_release = kind == wire::RequestKind::TxnUnlock;
-  if (active_ >= (is_release ? kSlotsMax : options_.in_flight_max)) {
+  // A watch has one request at a time, and would repeat a refused one without a pause.
+  const bool is_exempt = kind == wire::RequestKind::TxnUnlock || kind == wire::RequestKind::Watch;
+  if (active_ >= (is_exempt ? kSlotsMax : options_.in_flight_max)) {
     SOMETIMES(client_in_flight_max);
     reject(std::move(done), Error(ErrorCode::kOverloaded, Reason::kQueueFull,
                                   "too many operations in flight: " + std::to_string(active_)));

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "kahuna/client/counters.h"
+#include "kahuna/client/watch.h"
 #include "net/codec/tls.h"
 #include "runtime/reason.h"
 #include "tests/client/fake_node.h"
@@ -586,6 +587,20 @@ TEST_F(ClientTest, RefusesMoreThanInFlightMax) {
   set("d");
   world_.settle();
   EXPECT_EQ(node(1).asked.size(), 3u);
+}
+
+TEST_F(ClientTest, AWatchPollsBeyondInFlightMax) {
+  node(1).script = [](const Asked&) { return std::nullopt; };
+  Options options;
+  options.in_flight_max = 1;
+  start({at(1)}, options);
+  auto a = set("a");
+  bool has_ended = false;
+  const Watch watch(
+      *client_, "k", {}, [](const auto&, const auto&) {}, [&](const Error&) { has_ended = true; });
+  world_.settle();
+  EXPECT_FALSE(has_ended);
+  EXPECT_EQ(node(1).asked.size(), 2u);
 }
 
 TEST_F(ClientTest, RefusesWhatDoesNotFitAFrame) {
