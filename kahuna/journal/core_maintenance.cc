@@ -137,9 +137,9 @@ bool Core::has_time_for_zeros() const {
          last.room() >= last.header.bytes / 4 * 3;
 }
 
-// With a batch waiting and a full disk somebody must look again, even if no append comes.
+// An idle journal looks again too. Otherwise it would refuse appends long after the disk has room.
 void Core::arm_retry() {
-  if (!blocked_ || retry_timer_ != 0 || closed_) return;
+  if (retry_timer_ != 0 || closed_) return;
   retry_timer_ = host_.clock->call_at(retry_at_, [self = shared_from_this()] {
     self->retry_timer_ = 0;
     self->wake_maintenance();

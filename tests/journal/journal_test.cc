@@ -388,10 +388,10 @@ TEST(Journal, FullDiskRecoversWhenThereIsRoom) {
   EXPECT_EQ(done, h.next_write - 1);
   h.disk.space = SIZE_MAX;
   h.machine->advance(Duration::seconds(1));
-  add_and_settle(h, 1, 1, 2000);  // refused, but makes it look again
+  h.machine->settle();
+  EXPECT_FALSE(h.journal->statistics().no_space) << "an idle journal finds the room";
   add_and_settle(h, 1, 1, 2000);
-  EXPECT_GT(h.last_done, done);
-  EXPECT_FALSE(h.journal->statistics().no_space);
+  EXPECT_EQ(h.last_done, done + 1);
 }
 
 TEST(Journal, FullDiskAtFirstOpenIsAnError) {
