@@ -15,6 +15,7 @@ namespace kahuna::sim {
 namespace {
 
 constexpr uint64_t kModelLeases = uint64_t{1} << 60, kLeasesOfATest = 256;
+constexpr int kShowsMax = 100;  // of a lease that is being revoked
 
 std::optional<client::LeaseInfo> lease_info(ModelTest& test, uint64_t id) {
   return test.call<std::optional<client::LeaseInfo>>(
@@ -149,6 +150,12 @@ void KeyModel::end_lease() {
     const ModelTest::Deadline deadline = test_.deadline(ttl);
     if (test_.random().chance(1, 2)) test_.split_or_merge(client::lease_name(id));
     test_.await_end(deadline, [&] { return lease_info(test_, id).has_value(); });
+  } else if (lease.alive && test_.random().chance(1, 2)) {
+    // Another client revokes the lease, so a show is the first reply to report its end.
+    const auto other = test_.connect();
+    client::revoke_lease(*other, id, {}, [](const auto&) {});
+    for (int shows = 0; lease_info(test_, id); ++shows)
+      if (shows == kShowsMax) test_.abandon();
   } else {
     const bool revoked = test_.call<bool>("revoke lease " + client::lease_name(id), [&](auto done) {
       client::revoke_lease(test_.client(), id, {}, std::move(done));

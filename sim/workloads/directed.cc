@@ -228,7 +228,16 @@ constexpr std::array kDirectedFocuses{
                   .choices = "value-bytes-max=20000 processes=200 clients=8 keys=300 mix.set=400 "
                              "rate=600 time=4s timeout=1s protocol=native net.place=city "
                              "net.window_bytes=16384 net.ns_per_kib=5000000",
-                  .faults = "stall move-leader reset"}};
+                  .faults = "stall move-leader reset"},
+    // A reply is lost, and the ephemeral store has moved before the retry.
+    DirectedFocus{.name = "hand-overs",
+                  .percent = 1,
+                  .workloads = "ephemerals",
+                  .steps = "ephemeral+hand_over",
+                  .choices = "fault.clog=on fault.clog.every=150ms fault.clients_too=on "
+                             "fault.span_max=1s attempt-timeout=400ms "
+                             "older-programs=0 protocol=native groups=1|2 rate=150|300 time=8s",
+                  .faults = "move-leader"}};
 
 void preset_each(Spec& spec, std::string_view choices) {
   for (const std::string& choice : split_list(choices, ' ')) {

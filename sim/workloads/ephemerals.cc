@@ -95,6 +95,19 @@ bool may_be_gone(const Operation& last, const Operation& read, const Operations&
   return !survives || !in_turn || deleted;
 }
 
+// Each write has a value of its own. A retry may repeat it only in a store that follows a loss.
+std::optional<Anomaly> check_applied_once(const Operations& ops) {
+  std::map<std::pair<ValueId, int64_t>, const Operation*> first;  // by value and store
+  for (const Operation* op : ops) {
+    if (!op->reply.done || op->function == Function::kDelete) continue;
+    const std::pair key(op->writes ? op->value : op->reply.value, op->reply.revision >> kLossBits);
+    if (const Operation* other = first.emplace(key, op).first->second;
+        other->reply.revision != op->reply.revision)
+      return Anomaly{"a write is applied twice", other, op};
+  }
+  return std::nullopt;
+}
+
 std::optional<Anomaly> check_ephemeral_key(const Operations& all) {
   Operations ops, doubtful;  // those with a reply; deletes that may have happened
   for (const Operation* op : all) {
@@ -108,6 +121,7 @@ std::optional<Anomaly> check_ephemeral_key(const Operations& all) {
     if (!fresh) return Anomaly{"two writes have one revision", same->second, op};
   }
   if (auto wrong = check_revision_order(writes)) return wrong;
+  if (auto twice = check_applied_once(ops)) return twice;
   for (const Operation* op : ops) {
     if (op->writes) continue;
     const Operation* last = nullptr;  // of the writes that had ended before

@@ -54,6 +54,29 @@ bool has_deadline_of_first_holder(const partition::Record& lock) {
   return first == lock.fields.deadline;
 }
 
+// CS5. `rows` are those of the absorbed partition, with the newest record of each key first.
+bool keys_keep_their_time(std::string_view rows, LogTime their_now,
+                          partition::StateMachine& state) {
+  constexpr uint64_t kRoundingMs = 1;
+  std::map<std::string, LogTime, std::less<>> before;
+  engine::WriteBatch::for_each_in(rows, [&](const auto& each) {
+    if (engine::RowKind(each.row.front()) == engine::RowKind::kRecord)
+      before.emplace(partition::position_in_record_row(each.row),
+                     partition::read_record_row(each.row, each.value)->fields.deadline);
+  });
+  const partition::Descriptor& right = state.range_change()->right;
+  const LogTime now = state.key_time(state.log_time());
+  bool keeps = true;
+  (void)state.visit({right.start, right.end}, [&](auto position, const partition::Record& record) {
+    const auto found = before.find(position);
+    if (found == before.end() || found->second <= their_now || keeps_log_time(record.fields))
+      return true;
+    const uint64_t wanted = now.value() + (found->second.value() - their_now.value());
+    return keeps = record.fields.deadline.value() - wanted <= kRoundingMs;
+  });
+  return keeps;
+}
+
 }  // namespace
 
 CarriedState::Violation CarriedState::on_apply(const raft::Entry& entry,
@@ -111,6 +134,9 @@ CarriedState::Violation CarriedState::check_merge(const raft::Entry& entry,
         return are_locks_sound;
       });
   if (!are_locks_sound) return "a merged lock and its holders have different deadlines";
+  if (!keys_keep_their_time(view_of(content.records()), theirs.downtime.key_time(theirs.log_time),
+                            state))
+    return "a merge has changed the time that a key has left";
   return check_marks(state, {theirs.first_token, theirs.purged, theirs.version});
 }
 

@@ -4,7 +4,8 @@
 //   CS1 the first token, the purged version and the last version do not fall in a split or merge;
 //   CS2 a merge that leaves exactly-once records behind raises the floor;
 //   CS3 a merged lock has the deadline of its first holder;
-//   CS4 an intent that is saved and loaded has all its fields.
+//   CS4 an intent that is saved and loaded has all its fields;
+//   CS5 a merged key keeps the time that it had left, whatever downtime both partitions have counted.
 #pragma once
 
 #include <map>
