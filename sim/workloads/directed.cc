@@ -236,7 +236,8 @@ constexpr std::array kDirectedFocuses{
                   .steps = "ephemeral+hand_over",
                   .choices = "fault.clog=on fault.clog.every=150ms fault.clients_too=on "
                              "fault.span_max=1s attempt-timeout=400ms "
-                             "older-programs=0 protocol=native groups=1|2 rate=150|300 time=8s",
+                             "older-programs=0 protocol=native groups=1 rate=300 time=16s "
+                             "fault.move-leader.every=150ms",
                   .faults = "move-leader"}};
 
 void preset_each(Spec& spec, std::string_view choices) {
