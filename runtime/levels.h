@@ -69,6 +69,8 @@ inline constexpr SemanticLevel kWriteBarrierLevel{13};   // a backup keeps the o
 inline constexpr SemanticLevel kDowntimeLevel{13};       // deadlines count the downtime
 inline constexpr SemanticLevel kCreatorMarkLevel{13};    // a key's creator sets the mark of Redis
 inline constexpr SemanticLevel kListingReadsLevel{13};   // a commit validates Redis' listings
+inline constexpr SemanticLevel kImportEpochLevel{13};    // only the importer writes its keys
+inline constexpr SemanticLevel kTokenExpiryLevel{13};    // a user's token may expire
 inline constexpr SemanticLevel kMemberNumbersLevel{13};  // each member has a number of its own
 
 }  // namespace kahuna

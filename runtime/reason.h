@@ -23,7 +23,7 @@ enum class Reason : uint8_t {
   kNoLeader = 10,     // a partition has no leader
   kQuota = 11,        // a quota is full
   kSyntax = 12,       // the script does not compile
-  kReadOnly = 13,     // a read-only transaction has written
+  kReadOnly = 13,     // a read-only transaction has written, or an import follows the key
   kEphemeralKeysApart = 14,      // its ephemeral keys lie in several partitions
   kUnknownKind = 15,             // the node is too old for the request
   kLastAttemptUnsupported = 16,  // likewise, after an attempt with an unknown outcome

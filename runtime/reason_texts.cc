@@ -17,6 +17,7 @@ constexpr std::array kReleasedTexts = std::to_array<ReleasedText>({
     {Reason::kLeaseEnded, kLeaseEndedText},
     {Reason::kSequenceExhausted, kSequenceExhaustedText},
     {Reason::kWrongType, "the key ", kWrongTypeText},
+    {Reason::kReadOnly, kFollowedKeyText},
     {Reason::kVersionsNotKept, "versions of that time are not kept any more"},
     {Reason::kNoMemory, "this node has no memory for "},
     {Reason::kNeverFits, "the request needs more than ", "--request-memory-mib"},

@@ -13,6 +13,9 @@ inline constexpr std::string_view kLeaseEndedText = "its lease has ended, or mus
 inline constexpr std::string_view kSequenceExhaustedText = "the sequence has no more values";
 inline constexpr std::string_view kWrongTypeText =
     "is a collection or a large string of Redis; read it with a Redis client or 'kahuna export'";
+inline constexpr std::string_view kFollowedKeyText =
+    "the key follows a Redis; write it there until 'kahuna import --cut-over'";
+inline constexpr std::string_view kReplacedImporterText = "another 'kahuna import' has taken over";
 
 // The refusal of a read of such a key. An empty `key` stays unnamed. The text has 200 bytes at most.
 Error wrong_type_error(std::string_view key);

@@ -22,7 +22,8 @@ constexpr size_t kBatchedKeysMin = 64;    // fewer writes go as single requests
 constexpr size_t kBatchRequestsMax = 256;
 
 flatbuffers::Offset<txn::Write> add_batched(flatbuffers::FlatBufferBuilder& builder,
-                                            const BatchedWrite& write, bool follows = false) {
+                                            const BatchedWrite& write, uint64_t import_epoch,
+                                            bool follows = false) {
   constexpr int64_t kAbsent = -1, kWhatever = -2;  // revisions of schemas/txn.fbs
   const int64_t revision = write.deletes       ? write.deletes->value()
                            : write.if_revision ? write.if_revision->value()
@@ -33,7 +34,8 @@ flatbuffers::Offset<txn::Write> add_batched(flatbuffers::FlatBufferBuilder& buil
   const auto key = bytes_in(builder, write.key), value = bytes_in(builder, write.value);
   const auto events = bytes_in(builder, write.events);
   return txn::CreateWrite(builder, key, value, write.deletes.has_value(), write.ttl_ms, at,
-                          revision, /*keeps=*/0, write.from_redis, /*identity=*/0, follows, events);
+                          revision, /*keeps=*/0, write.from_redis, /*identity=*/0, follows, events,
+                          /*lease=*/0, /*place=*/0, /*attached=*/0, /*drains=*/false, import_epoch);
 }
 
 size_t batched_bytes(const BatchedWrite& write) {
@@ -103,7 +105,8 @@ void BatchWriter::send_more() {
     unsent_.pop_back();
     ++in_flight_;
     const BatchedWrite& first = writes_[batch.begin].write;
-    batch.end - batch.begin == 1 && first.companions.empty() && !first.recreates
+    batch.end - batch.begin == 1 && first.companions.empty() && !first.recreates &&
+            import_epoch_ == 0
         ? send_single(batch.begin)
         : send_commit(batch);
   }
@@ -148,10 +151,11 @@ void BatchWriter::send_commit(Batch batch) {
       const BatchedWrite& write = writes_[i].write;
       if (write.recreates)
         list.push_back(add_batched(
-            builder, {.key = write.key, .deletes = write.if_revision, .events = write.events}));
-      list.push_back(add_batched(builder, write, /*follows=*/write.recreates));
+            builder, {.key = write.key, .deletes = write.if_revision, .events = write.events},
+            import_epoch_));
+      list.push_back(add_batched(builder, write, import_epoch_, /*follows=*/write.recreates));
       for (const BatchedWrite& each : writes_[i].write.companions)
-        list.push_back(add_batched(builder, each));
+        list.push_back(add_batched(builder, each, import_epoch_));
     }
     return txn::CreateTransaction(builder, 0, 0, builder.CreateVector(list));
   });

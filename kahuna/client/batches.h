@@ -36,7 +36,9 @@ class BatchWriter : public std::enable_shared_from_this<BatchWriter> {
   // A caller gathers so much for one call. That about fills a batch for each of 16 partitions.
   static constexpr size_t kGatheredKeys = 15'000, kGatheredBytes = size_t{4} << 20;
 
-  explicit BatchWriter(Client& client) : client_(client) {}
+  // With the epoch of an importer (partition/format/held_keys.h), every write is part of a commit.
+  explicit BatchWriter(Client& client, uint64_t import_epoch = 0)
+      : client_(client), import_epoch_(import_epoch) {}
 
   // The keys are distinct. Returns the number of writes whose condition held. After an error any
   // of them may have happened. Without writes, `done` runs inside the call. One call at a time.
@@ -61,6 +63,7 @@ class BatchWriter : public std::enable_shared_from_this<BatchWriter> {
   void on_reply(Result<uint64_t> written);
 
   Client& client_;
+  const uint64_t import_epoch_;
   std::vector<std::string> boundaries_;  // the positions at which partitions begin, in order
   bool may_survey_ = true;
 

@@ -1,5 +1,6 @@
 #include "kahuna/follow/applier.h"
 
+#include <algorithm>
 #include <ranges>
 
 #include "kahuna/importer/rdb_keys.h"
@@ -29,7 +30,8 @@ Result<> Applier::load(rdb::Source snapshot, importer::Scratch& scratch) {
   importer::PageStore pages(kHeldKeysLevel, target_.client().draw(), &scratch);
   importer::WriteOptions writes = options_.writes;
   writes.from_redis = true;
-  // Its writes have no condition on the state. So it checks its owner before each call of the client.
+  writes.import_epoch = state_.epoch;
+  // Below level 13 only this check stops a replaced importer.
   writes.before_write = [this] { return check_owner(); };
   importer::KeyWriter writer(target_.client(), std::move(writes));
   const auto on_key = [&](importer::StoredKey key) {
@@ -104,7 +106,10 @@ Result<> Applier::apply(std::deque<Step>& steps) {
   steps.front().flushed.clear();
   ASSIGN_OR_RETURN(const bool has_committed, commit(steps, count));
   if (!has_committed) return {};
-  for (size_t left = count; left > 0; --left, steps.pop_front()) commands_ += steps.front().count;
+  for (size_t left = count; left > 0; --left, steps.pop_front()) {
+    commands_ += steps.front().count;
+    std::ranges::for_each(steps.front().notes, options_.on_left_out);
+  }
   steps_max_ = std::min(2 * steps_max_, options_.batch_commands);
   return {};
 }

@@ -31,6 +31,8 @@ class Applier {
   Result<> clear();
   // `scratch` takes the pages of a large key.
   Result<> load(rdb::Source snapshot, importer::Scratch& scratch);
+  // Counts a difference between the loaded snapshot and the cluster.
+  void add_loss(std::string text) { snapshot_losses_.add_loss(std::move(text)); }
   // From kLoading to kStreaming.
   Result<> begin_stream(const Position& position);
   // The source has a new id after a failover.

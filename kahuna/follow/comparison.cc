@@ -22,11 +22,12 @@ int64_t time_of_day_ms(const Clock& clock) {
 // One comparison. It keeps its snapshot of the cluster readable.
 class Comparer {
  public:
-  Comparer(Host& host, Target& target, Timestamp at, bool is_exact, Comparison& comparison)
+  Comparer(Host& host, Target& target, Timestamp at, const State& state, Comparison& comparison)
       : target_(target),
         hold_(host, target.client(), at),
         at_(at),
-        is_exact_(is_exact),
+        is_exact_(state.phase == Phase::kStreaming),
+        counts_other_keys_(!is_exact_ || state.checks_other_keys),
         reader_(target.suspend(), target.client(), at, 0),
         comparison_(comparison) {}
 
@@ -96,8 +97,9 @@ class Comparer {
     for (size_t i = 0; std::optional<importer::SnapshotKey>& stored : found) {
       ComparedKey* source = gathered_.empty() ? nullptr : &gathered_[i];
       const std::string& name = names_[i++];
-      if (!source && (!stored || !(is_exact_ ? stored->expiry.is_held : stored->is_of_redis)))
-        continue;
+      const bool counts = stored && ((is_exact_ && stored->expiry.is_held) ||
+                                     (counts_other_keys_ && stored->is_of_redis));
+      if (!source && !counts) continue;
       std::optional<ComparedKey> copy;
       if (stored) {
         ASSIGN_OR_RETURN(copy.emplace().value, reader_.whole(name, std::move(stored->value)));
@@ -119,19 +121,13 @@ class Comparer {
   Target& target_;
   client::SnapshotHold hold_;
   const Timestamp at_;
-  const bool is_exact_;
+  const bool is_exact_, counts_other_keys_;
   importer::SnapshotReader reader_;
   Comparison& comparison_;
   std::vector<uint64_t> known_;  // the hashes of the source's names
   std::vector<std::string> names_;
   std::vector<ComparedKey> gathered_;
 };
-
-Result<Timestamp> present_snapshot(Target& target) {
-  return await<Result<Timestamp>>(target.suspend(), [&](auto done) {
-    client::now(target.client(), std::nullopt, std::move(done));
-  });
-}
 
 Result<Response> set_limit(Target& target, uint64_t offset, int64_t ms = kLimitMs) {
   return target.call({.verb = Verb::kLimit, .next = {.limit = offset, .limit_until_ms = ms}});
@@ -147,7 +143,7 @@ Result<Timestamp> snapshot_at(Target& target, const Position& wanted, Duration w
         position.offset > wanted.offset)
       break;
     if (position.offset == wanted.offset) {
-      ASSIGN_OR_RETURN(const Timestamp at, present_snapshot(target));
+      ASSIGN_OR_RETURN(const Timestamp at, target.now());
       ASSIGN_OR_RETURN(const State after, target.read());
       if (after.phase != Phase::kStreaming || after.position.offset != wanted.offset) break;
       return at;
@@ -178,11 +174,11 @@ Result<> compare_with_source(Host& host, Target& target, const SourceOptions& so
   const Result<SourceLink::Sync> sync = link->sync(s, {});
   const Result<Timestamp> at = !sync      ? fail(sync.error())
                                : is_exact ? snapshot_at(target, sync->position, wait)
-                                          : present_snapshot(target);
+                                          : target.now();
   if (is_exact) RETURN_IF_ERROR(set_limit(target, 0, 0));
   RETURN_IF_ERROR(at);
   if (is_exact) SOMETIMES(comparison_meets_the_import_at_an_offset);
-  Comparer comparer(host, target, *at, is_exact, comparison);
+  Comparer comparer(host, target, *at, found.state, comparison);
   uint64_t bytes = 0;
   const Result<uint64_t> size = link->receive_snapshot(s, files.snapshot, bytes);
   link.reset();
@@ -192,8 +188,8 @@ Result<> compare_with_source(Host& host, Target& target, const SourceOptions& so
 }
 
 Result<> compare_with_file(Host& host, Target& target, rdb::Source file, Comparison& comparison) {
-  ASSIGN_OR_RETURN(const Timestamp at, present_snapshot(target));
-  Comparer comparer(host, target, at, /*is_exact=*/false, comparison);
+  ASSIGN_OR_RETURN(const Timestamp at, target.now());
+  Comparer comparer(host, target, at, State(), comparison);
   Result<> done = comparer.run(std::move(file));
   comparer.release();
   return done;

@@ -1,7 +1,8 @@
 // Compares a snapshot of Redis with a snapshot of the cluster, key by key. It writes no key.
 //
 //   VFY1 during an import both snapshots are those of one offset: the importer waits there until the
-//        cluster's snapshot is chosen. So clients may go on writing, and only held keys count;
+//        cluster's snapshot is chosen. So clients may go on writing, and only held keys count,
+//        unless the import checks the other keys too;
 //   VFY2 otherwise all keys of Redis' clients count, and those that expire meanwhile may be missing.
 #pragma once
 

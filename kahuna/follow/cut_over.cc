@@ -25,10 +25,10 @@ Result<Position> position_of_source(Suspend s, SourceLink& source) {
 
 Result<> check_losses(const State& state, const CutOverOptions& options) {
   if (state.loss_count == 0 || options.accepts_losses) return {};
-  std::string text =
-      std::to_string(state.loss_count) +
-      " keys or commands have not arrived. Remove their causes and follow again with "
-      "--resync, or add --accept-losses. The first ones:";
+  std::string text = std::to_string(state.loss_count) +
+                     " keys or commands have not arrived, or are left over. Remove their causes "
+                     "and follow again with "
+                     "--resync, or add --accept-losses. The first ones:";
   for (const std::string& loss : state.losses) text += "\n  " + loss;
   return fail(ErrorCode::kInvalid, text);
 }

@@ -2,6 +2,7 @@
 
 #include <charconv>
 
+#include "kahuna/follow/left_over.h"
 #include "kahuna/importer/rdb_keys.h"
 #include "runtime/probe.h"
 
@@ -71,7 +72,7 @@ Result<> Follower::follow_once(State found) {
   const std::string source = to_string(options_.source.address);
   const bool may_resume = found.phase == Phase::kStreaming && (owner_ != 0 || !options_.resyncs);
   RETURN_IF_ERROR(link_.emplace(host_, options_.source, files_.stream).open(s));
-  if (owner_ == 0) RETURN_IF_ERROR(check_source());
+  ASSIGN_OR_RETURN(const std::string run_id, check_source());
   ASSIGN_OR_RETURN(const SourceLink::Sync sync,
                    link_->sync(s, may_resume ? found.position : Position()));
   progress_ = {};
@@ -83,7 +84,10 @@ Result<> Follower::follow_once(State found) {
                       (found.source.empty() ? "a file" : found.source) +
                       ", which a snapshot of this source would remove; cut that import over first, "
                       "or add --resync");
-    if (may_resume && sync.position.replication_id != found.position.replication_id)
+    // A Redis also takes a new id when it frees its backlog.
+    const bool is_same_process = !run_id.empty() && run_id == found.run_id;
+    if (may_resume && !is_same_process &&
+        sync.position.replication_id != found.position.replication_id)
       return fail(ErrorCode::kInvalid,
                   "the source has restarted or is another server, so it may lack keys that this "
                   "cluster has. Add --resync to replace them with its snapshot, or keep them with "
@@ -93,25 +97,31 @@ Result<> Follower::follow_once(State found) {
           "the source no longer has the commands from the last offset on, so the import loads a "
           "new "
           "snapshot");
-    RETURN_IF_ERROR(load_snapshot(found, sync.position));
+    const bool begins_again = options_.resyncs || (found.checks_other_keys && !is_cut_over(found));
+    const State next{.source = source,
+                     .run_id = run_id,
+                     .checks_other_keys = begins_again && !options_.keeps_other_keys};
+    RETURN_IF_ERROR(load_snapshot(found, next, sync.position));
     return apply_stream(Position(applier_->state().position));
   }
   SOMETIMES(follower_resumes);
   link_->begin_stream(sync.position.offset, sync.position.offset);
-  const State next{.owner = target_.new_owner(), .source = source};
+  const State next{.owner = target_.new_owner(), .source = source, .run_id = run_id};
   ASSIGN_OR_RETURN(Response adopted, target_.call({Verb::kAdopt, found, next}));
   if (adopted.state.owner != next.owner) return superseded();
   if (std::exchange(owner_, next.owner) == 0)
     for (const std::string& loss : adopted.state.losses) options_.applier.on_left_out(loss);
+  RETURN_IF_ERROR(target_.fence(adopted.state));
   applier_.emplace(target_, options_.applier, std::move(adopted.state))
       .rename_stream(sync.position.replication_id);
   return apply_stream(sync.position);
 }
 
 // A user without the right to INFO gets no warnings.
-Result<> Follower::check_source() {
+Result<std::string> Follower::check_source() {
   auto fields = link_->info(target_.suspend(), "default");
-  if (!fields) return link_->is_open() ? Result<>() : fail(fields.error());
+  if (!fields) return link_->is_open() ? Result<std::string>() : fail(fields.error());
+  if (owner_ != 0) return (*fields)["run_id"];
   if ((*fields)["redis_mode"] == "sentinel" || (*fields)["server_mode"] == "sentinel")
     return fail(ErrorCode::kInvalid, "the source is a Sentinel; name its master");
   if ((*fields)["role"] == "slave")
@@ -127,11 +137,11 @@ Result<> Follower::check_source() {
     options_.on_warning("the source's backlog has only " + text +
                         " bytes, so a short break needs a new snapshot; run 'CONFIG SET "
                         "repl-backlog-size 256mb' there");
-  return {};
+  return (*fields)["run_id"];
 }
 
 // The keys of the last snapshot stay until the new one is here and intact.
-Result<> Follower::load_snapshot(const State& found, Position position) {
+Result<> Follower::load_snapshot(const State& found, State next, Position position) {
   using enum Progress::Stage;
   const Suspend s = target_.suspend();
   progress_.stage = kReceiving;
@@ -142,14 +152,24 @@ Result<> Follower::load_snapshot(const State& found, Position position) {
   if (!summary)
     return fail(ErrorCode::kInvalid, "the source's snapshot is unusable: " + summary.error().text);
   position.database = summary->stream_database;
-  ASSIGN_OR_RETURN(State state, target_.restart(found, to_string(options_.source.address)));
+  const bool checks_other_keys = next.checks_other_keys;
+  ASSIGN_OR_RETURN(State state, target_.restart(found, std::move(next)));
   owner_ = state.owner;
   applier_.emplace(target_, options_.applier, std::move(state));
   has_stream_ = true;
   progress_ = {.stage = kClearing};
   RETURN_IF_ERROR(applier_->clear());
   progress_ = {.stage = kLoading, .all = summary->keys};
-  RETURN_IF_ERROR(applier_->load(read_scratch(s, files_.snapshot, size), files_.pages));
+  ASSIGN_OR_RETURN(const Timestamp began, target_.now());
+  if (auto loaded = applier_->load(read_scratch(s, files_.snapshot, size), files_.pages); !loaded) {
+    RETURN_IF_ERROR(applier_->check_owner());
+    return loaded;
+  }
+  if (checks_other_keys)
+    RETURN_IF_ERROR(find_left_over_keys(target_, began, [this](const std::string& text) {
+      options_.on_warning(text);
+      applier_->add_loss(text);
+    }));
   return applier_->begin_stream(position);
 }
 

@@ -19,6 +19,8 @@ struct FollowOptions {
   ApplierOptions applier = {};
   // It begins with a snapshot, also after a cut-over or the import of another source.
   bool resyncs = false;
+  // Otherwise that snapshot counts the cluster's further keys of Redis as losses.
+  bool keeps_other_keys = false;
   std::function<void(const std::string& text)> on_warning = [](const std::string&) {};
 };
 
@@ -60,9 +62,10 @@ class Follower {
 
  private:
   Result<> follow_once(State found);
-  Result<> check_source();
+  // Returns the id of its process, if it shows that.
+  Result<std::string> check_source();
   Result<> await_release();
-  Result<> load_snapshot(const State& found, Position position);
+  Result<> load_snapshot(const State& found, State next, Position position);
   Result<> apply_stream(const Position& from);
 
   Host& host_;

@@ -34,9 +34,11 @@ flatbuffers::Offset<following::State> put_state(Builder& builder, const State& s
   const Position& at = state.position;
   const auto source = bytes_in(builder, state.source), id = bytes_in(builder, at.replication_id);
   const auto losses = put_texts(builder, state.losses);
+  const auto run_id = bytes_in(builder, state.run_id);
   return following::CreateState(builder, static_cast<uint8_t>(state.phase), state.owner, source, id,
                                 at.offset, at.database, at.last_write, state.loss_count, losses,
-                                state.limit, state.limit_until_ms);
+                                state.limit, state.limit_until_ms, state.epoch, run_id,
+                                state.checks_other_keys);
 }
 
 State state_of(const following::State* table) {
@@ -49,7 +51,15 @@ State state_of(const following::State* table) {
           .loss_count = table->loss_count(),
           .losses = texts_of(all(table->losses())),
           .limit = table->limit(),
-          .limit_until_ms = table->limit_until_ms()};
+          .limit_until_ms = table->limit_until_ms(),
+          .epoch = table->epoch(),
+          .run_id = text_of(table->run_id()),
+          .checks_other_keys = table->checks_other_keys()};
+}
+
+std::string shown(std::string_view bytes) {
+  constexpr size_t kShownBytesMax = 100;
+  return text::quoted(text::printable(bytes.substr(0, kShownBytesMax)));
 }
 
 bool is_expected(const State& state, const Request& request) {
@@ -58,6 +68,7 @@ bool is_expected(const State& state, const Request& request) {
   const bool is_same_place = is_same_run && state.position.offset == expected.position.offset;
   switch (request.verb) {
     case Verb::kRestart:
+    case Verb::kFence:
     case Verb::kAdopt: return is_same_run;
     case Verb::kAdvance:
       return is_same_place &&
@@ -93,10 +104,17 @@ std::optional<State> next_state(State state, const Request& request, int64_t now
   const State& next = request.next;
   switch (request.verb) {
     case Verb::kRestart:
-      return State{.phase = Phase::kClearing, .owner = next.owner, .source = next.source};
+      return State{.phase = Phase::kClearing,
+                   .owner = next.owner,
+                   .source = next.source,
+                   .epoch = (state.epoch | 1U) + 1,
+                   .run_id = next.run_id,
+                   .checks_other_keys = next.checks_other_keys};
     case Verb::kAdopt:
       state.owner = next.owner;
       state.source = next.source;
+      state.run_id = next.run_id;
+      state.epoch = std::max<uint64_t>(state.epoch, 2);  // it may have begun below level 13
       break;
     case Verb::kAdvance:
       state.phase = next.phase;
@@ -108,7 +126,10 @@ std::optional<State> next_state(State state, const Request& request, int64_t now
       state.limit_until_ms =
           next.limit_until_ms > 0 ? now_ms + std::min(next.limit_until_ms, kLimitMsMax) : 0;
       break;
-    case Verb::kCutOver: state.phase = Phase::kReleasing; break;
+    case Verb::kCutOver:
+      state.phase = Phase::kReleasing;
+      state.epoch |= 1U;
+      break;
     case Verb::kFinish: state.phase = Phase::kDone; break;
     default: break;
   }
@@ -145,7 +166,7 @@ std::optional<State> decode_state(std::string_view bytes) {
 
 std::optional<Request> decode_request(std::string_view bytes) {
   const auto body = Body<following::Request>::read(bytes);
-  if (!body || Verb{(*body)->verb()} > Verb::kUpload) return std::nullopt;
+  if (!body || Verb{(*body)->verb()} > Verb::kFence) return std::nullopt;
   const following::Request& table = **body;
   return Request{Verb{table.verb()},    state_of(table.expected()), state_of(table.next()),
                  text_of(table.walk()), table.database(),           table.upload(),
@@ -183,12 +204,13 @@ std::optional<std::vector<PackedCommand>> unpack_commands(std::string_view bytes
 
 std::string describe_loss(std::string_view name, std::string_view first_argument, uint64_t database,
                           std::string_view reason) {
-  constexpr size_t kShownBytesMax = 100;
-  const auto shown = [](std::string_view bytes) {
-    return text::quoted(text::printable(bytes.substr(0, kShownBytesMax)));
-  };
   return "command " + shown(name) + (first_argument.empty() ? "" : " " + shown(first_argument)) +
          " in database " + std::to_string(database) + ": " + text::printable(reason);
+}
+
+std::string describe_replaced_key(std::string_view key, uint64_t database) {
+  return "key " + shown(key) + " in database " + std::to_string(database) +
+         ": a client of Kahuna had written it, and a command of the source has replaced it";
 }
 
 }  // namespace kahuna::follow

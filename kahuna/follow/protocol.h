@@ -4,11 +4,12 @@
 //   FOL1 a request takes effect only if the state is the one that it expects. The commit of commands
 //        also moves the offset. So no command is applied twice, and a request may be sent again;
 //   FOL2 an importer draws a new owner when it begins, and for each snapshot. So neither an earlier
-//        importer nor a late request applies a command. The writes of a snapshot check the owner only
-//        before they are sent, so one batch of a running predecessor may still arrive;
+//        importer nor a late request applies a command. The writes of a snapshot carry the epoch
+//        instead, which each walk raises in each partition (HLD4 of partition/format/held_keys.h);
 //   FOL3 the commit that passes over a command also counts it as a loss;
 //   FOL4 until kReleasing, the held keys (partition/format/held_keys.h) are exactly those of the
-//        source. The import overwrites other keys only if the source has their names.
+//        source. The import overwrites other keys only if the source has their names. A command
+//        that builds on the absence of such a key counts as a loss.
 #pragma once
 
 #include <cstdint>
@@ -55,6 +56,10 @@ struct State {
   // for a time that is over.
   uint64_t limit = 0;
   int64_t limit_until_ms = 0;
+  uint64_t epoch = 0;       // 0 below level 13
+  std::string run_id = {};  // of the source's process; empty: unknown
+  // The import has begun again, so keys of Redis that are not held may be left from the last one.
+  bool checks_other_keys = false;
 
   void add_loss(std::string text);
   void add_losses(const State& other);
@@ -70,13 +75,17 @@ enum class Verb : uint8_t {
   kRemove,   // one page of held keys
   kRelease,  // likewise
   kFinish,
-  kUpload  // a part of the commands of a later kAdvance
+  kUpload,  // a part of the commands of a later kAdvance
+  kFence    // a page of a walk that only raises the epoch
 };
+constexpr bool is_walk(Verb verb) {
+  return verb == Verb::kRemove || verb == Verb::kRelease || verb == Verb::kFence;
+}
 
 struct Request {
   Verb verb = Verb::kRead;
   State expected = {}, next = {};
-  std::string walk = {};  // of kRemove and kRelease: a partition::HeldQuery
+  std::string walk = {};  // if is_walk(): a partition::HeldQuery
   int database = -1;      // of kRemove; -1: all
   // The id of an upload, and its bytes ahead of this request's value.
   uint64_t upload = 0, uploaded_bytes = 0;
@@ -114,5 +123,6 @@ std::optional<std::vector<PackedCommand>> unpack_commands(std::string_view bytes
 // The text of a loss. It shows the command's name and its first argument.
 std::string describe_loss(std::string_view name, std::string_view first_argument, uint64_t database,
                           std::string_view reason);
+std::string describe_replaced_key(std::string_view key, uint64_t database);
 
 }  // namespace kahuna::follow

@@ -23,8 +23,8 @@ bool is_among(std::string_view name, std::initializer_list<std::string_view> nam
 }
 
 // The master has chosen an exact threshold, so its replica ignores LIMIT. The ids of idempotent
-// producers are dropped, as in a snapshot.
-void drop_stream_options(Arguments& args) {
+// producers are dropped, as in a snapshot. Returns the first argument behind the options.
+std::string_view drop_stream_options(Arguments& args) {
   for (size_t i = 2; i < args.size();) {
     const std::string option = in_lower_case(args[i]);
     const auto at = args.begin() + static_cast<ptrdiff_t>(i);
@@ -35,8 +35,9 @@ void drop_stream_options(Arguments& args) {
     else if (is_among(option, {"nomkstream", "keepref", "delref", "acked"}))
       ++i;
     else
-      break;
+      return args[i];
   }
+  return {};
 }
 
 std::string loss_of_command(const PackedCommand& command, std::string_view reason) {
@@ -87,6 +88,11 @@ void StepReader::add(SourceCommand& command) {
     std::from_chars(args[1].data(), args[1].data() + args[1].size(), database_);
     return;
   }
+  if (name == "function") {
+    step_.notes.push_back(describe_loss(args[0], args.size() > 1 ? args[1] : "", database_,
+                                        "Kahuna has no functions"));
+    return;
+  }
   step_.is_write = step_.is_write || !is_among(name, {"del", "unlink", "hdel"});
   if (name == "flushall") return flush(-1);
   if (name == "flushdb") {
@@ -96,7 +102,8 @@ void StepReader::add(SourceCommand& command) {
   // The condition has held at the master, and a held key's time may differ from that.
   if (args.size() > 3 && is_among(name, {"expire", "pexpire", "expireat", "pexpireat"}))
     args.resize(3);
-  if (name == "xadd" || name == "xtrim") drop_stream_options(args);
+  // The master names the id of each entry that it adds. So it has dropped this one as a duplicate.
+  if ((name == "xadd" || name == "xtrim") && drop_stream_options(args) == "*") return;
   if (is_too_large_) return;
   pack_command(step_.commands, database_, args);
   ++step_.count;

@@ -17,6 +17,7 @@ struct Step {
   std::string commands = {};  // packed (protocol.h)
   size_t count = 0;
   std::vector<std::string> losses = {};  // its commands that cannot be sent
+  std::vector<std::string> notes = {};   // its commands that are left out, and change no key
   uint64_t end = 0, database = 0;        // the position behind it
   bool is_write = false;                 // no expiry or eviction can have caused it
 

@@ -1,8 +1,9 @@
 #include "kahuna/follow/target.h"
 
+#include "kahuna/client/keys.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/state/held_listing.h"
-#include "runtime/reason.h"
+#include "runtime/reason_texts.h"
 
 namespace kahuna::follow {
 namespace {
@@ -19,7 +20,7 @@ bool is_passing(const Error& error) {
 }  // namespace
 
 std::unexpected<Error> superseded() {
-  return fail(ErrorCode::kInUse, "another 'kahuna import' has taken over");
+  return fail(ErrorCode::kInUse, std::string(kReplacedImporterText));
 }
 
 bool is_superseded(const Error& error) {
@@ -62,8 +63,13 @@ Result<State> Target::read() {
   return std::move(response.state);
 }
 
-Result<State> Target::restart(const State& found, const std::string& source) {
-  const State next{.owner = new_owner(), .source = source};
+Result<Timestamp> Target::now() {
+  return await<Result<Timestamp>>(
+      s_, [&](auto done) { client::now(client_, std::nullopt, std::move(done)); });
+}
+
+Result<State> Target::restart(const State& found, State next) {
+  next.owner = new_owner();
   ASSIGN_OR_RETURN(Response response, call({Verb::kRestart, found, next}));
   if (response.state.owner != next.owner) return superseded();
   return std::move(response.state);
@@ -99,6 +105,11 @@ Result<> Target::walk(Request request, std::optional<int64_t> within_ms, uint64_
     request.walk = std::move(response.walk);
   }
   return {};
+}
+
+Result<> Target::fence(const State& state) {
+  uint64_t keys = 0;
+  return state.epoch == 0 ? Result<>() : walk({.verb = Verb::kFence, .expected = state}, 0, keys);
 }
 
 // A merge or a rename may move a key behind the walk, so only a walk without keys is the last.

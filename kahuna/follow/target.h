@@ -20,11 +20,13 @@ class Target {
   // Repeats the request while the cluster is unavailable, busy or full.
   Result<Response> call(const Request& request, std::string_view value = {});
   Result<State> read();
+  Result<Timestamp> now();  // by the cluster's clock
   // Empty: the last attempt has succeeded.
   const std::string& trouble() const { return trouble_; }
 
   // Begins kClearing with a new owner. Fails with is_superseded() if the state is another one.
-  Result<State> restart(const State& found, const std::string& source);
+  // `next` describes the source.
+  Result<State> restart(const State& found, State next);
   // Runs the commands, and moves to the phase and position of `next`. The response may be a refusal.
   Result<Response> advance(const State& from, const State& next, std::string_view commands = {});
   // As advance(), for a step that no limit concerns.
@@ -34,6 +36,9 @@ class Target {
   Result<> remove_held_keys(const State& state, int database, uint64_t& keys);
   // The keys whose own time ends so soon. None: all.
   Result<> release_held_keys(std::optional<int64_t> within_ms, uint64_t& keys);
+
+  // Brings the state's epoch to each partition. A restored cluster has none.
+  Result<> fence(const State& state);
 
   client::Client& client() const { return client_; }
   Suspend suspend() const { return s_; }

@@ -85,7 +85,8 @@ Result<> KeyWriter::flush(Suspend s) {
   ASSIGN_OR_RETURN(uint64_t count, send(s, std::move(writes)));
   for (const client::BatchedWrite& write : batches_->take_refused()) {
     // A commit may also abort for another reason than its condition.
-    const bool is_commit = !write.companions.empty() || write.recreates;
+    const bool is_commit =
+        !write.companions.empty() || write.recreates || options_.import_epoch != 0;
     ASSIGN_OR_RETURN(const bool is_written, is_commit ? repeat(s, write, now) : false);
     if (!is_written) skip(write.key);
     count += is_written ? 1 : 0;

@@ -44,6 +44,7 @@ struct WriteOptions {
   size_t gathered_bytes = client::BatchWriter::kGatheredBytes;
   std::function<void(std::string_view name)> on_skipped = {};  // may be empty
   std::function<Result<>()> before_write = {};  // likewise; an error ends the writing
+  uint64_t import_epoch = 0;                    // partition/format/held_keys.h
 };
 
 // It must not write after an error.
@@ -52,7 +53,7 @@ class KeyWriter {
   KeyWriter(client::Client& client, WriteOptions options)
       : client_(client),
         options_(std::move(options)),
-        batches_(std::make_shared<client::BatchWriter>(client)) {}
+        batches_(std::make_shared<client::BatchWriter>(client, options_.import_epoch)) {}
 
   // `pages` holds those of this key, and is free again afterwards.
   Result<> add(Suspend s, StoredKey key, Pages& pages);

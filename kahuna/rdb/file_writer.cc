@@ -21,10 +21,13 @@ void FileWriter::add(uint64_t database, std::string_view name, const WholeValue&
   const Encoding encoding = put_key(bytes_, name, value, dialect_);
   if (encoding == Encoding::kStreamWithCounts) ++streams_;
   if (encoding == Encoding::kExpiringHash) ++expiring_hashes_;
-  const auto is_disputed = [](const collections::StreamEntry& entry) {
-    return std::ranges::count(entry.fields, kDisputedFieldBytes, &std::string::size) > 0;
-  };
-  if (std::ranges::any_of(value.stream.entries, is_disputed)) disputed_keys_.emplace_back(name);
+  for (const size_t bytes : kDisputedFieldBytes) {
+    const auto is_disputed = [bytes](const collections::StreamEntry& entry) {
+      return std::ranges::count(entry.fields, bytes, &std::string::size) > 0;
+    };
+    if (std::ranges::any_of(value.stream.entries, is_disputed))
+      disputed_keys_.emplace_back(name, bytes);
+  }
 }
 
 std::string FileWriter::take() {

@@ -4,6 +4,7 @@
 // refuses the file only if it meets a type that it lacks.
 #pragma once
 
+#include <array>
 #include <optional>
 #include <string>
 #include <vector>
@@ -12,7 +13,9 @@
 
 namespace kahuna::rdb {
 
-inline constexpr size_t kDisputedFieldBytes = 16'378;
+// With its five bytes of length, such a field makes an entry of 2^14 - 1, 2^21 - 1 or 2^28 - 1 bytes.
+// The servers disagree on the length of that entry's trailer.
+inline constexpr std::array<size_t, 3> kDisputedFieldBytes{16'378, 2'097'146, 268'435'450};
 
 class FileWriter {
  public:
@@ -28,13 +31,15 @@ class FileWriter {
   // These two decide which servers load the file.
   uint64_t streams() const { return streams_; }
   uint64_t expiring_hashes() const { return expiring_hashes_; }
-  // Streams that Redis 8.8 and Valkey 9.1 cannot read: they encode one size of a field differently.
-  const std::vector<std::string>& disputed_keys() const { return disputed_keys_; }
+  // Streams that Redis 8.8 and Valkey 9.1 cannot read: each with the size of its field.
+  const std::vector<std::pair<std::string, size_t>>& disputed_keys() const {
+    return disputed_keys_;
+  }
 
  private:
   const Dialect dialect_;
   std::string bytes_;
-  std::vector<std::string> disputed_keys_;
+  std::vector<std::pair<std::string, size_t>> disputed_keys_;
   std::optional<uint64_t> database_;
   uint64_t checksum_ = 0, streams_ = 0, expiring_hashes_ = 0;
 };

@@ -171,6 +171,10 @@ void Attempt::mark_as_draining() {
   state_->drains = true;
 }
 
+void Attempt::set_import_epoch(uint64_t epoch) {
+  state_->import_epoch = epoch;
+}
+
 void Attempt::expect(std::string_view name, Revision revision) {
   state_->reads.expect(partition::position_of(name), revision);
   // A lock's name may not anchor a commit. Any other key may.

@@ -195,6 +195,8 @@ class Attempt {
 
   // Its writes only shorten collections, or move their elements. So a full disk takes its commit.
   void mark_as_draining();
+  // Its writes are those of an importer (partition/format/held_keys.h).
+  void set_import_epoch(uint64_t epoch);
 
   // The commit succeeds only if the key or lock `name` still has that revision.
   void expect(std::string_view name, Revision revision);

@@ -49,7 +49,7 @@ void Attempt::State::put_writes(flatbuffers::FlatBufferBuilder& builder, const s
                                since.revision, static_cast<uint8_t>(each.keeps), options.flushable,
                                since.identity, std::exchange(follows, true),
                                bytes_in(builder, each.events), each.attachment.lease,
-                               each.attachment.place, each.attachment.stamp, drains));
+                               each.attachment.place, each.attachment.stamp, drains, import_epoch));
   };
   for (auto [kept, end] = writes.kept().equal_range(key); kept != end; ++kept) add(kept->second);
   add(last);

@@ -83,6 +83,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   };
   std::vector<Included> included;  // attempts over ephemeral keys
   bool drains = false;
+  uint64_t import_epoch = 0;
 
   Timestamp age() const { return age_; }
   // It has seen that it cannot be committed.

@@ -36,13 +36,38 @@ class MockSource(http.server.HTTPServer):
         )
 
 
+class MockNode(http.server.ThreadingHTTPServer):
+    """One of two nodes that share no keys. Its scan is cut after one key, as behind many deleted rows."""
+
+    request_queue_size = 128
+
+    def __init__(self, keys: list[str]) -> None:
+        super().__init__(("127.0.0.1", 0), MockHandler)
+        self.keys = keys
+
+    def answer(self, route: str, request: dict[str, Any]) -> dict[str, Any]:
+        if route.startswith("/v1/cluster/"):
+            return {"members": [{}, {}], "replicationFactor": 1}
+        if route == "/v1/kv/try-get":
+            return {"type": 3, "value": "MQ=="}
+        if route == "/v1/kv/scan-all-by-prefix":
+            keys = [key for key in self.keys if key.startswith(request["prefixKey"])][:1]
+        else:
+            keys = [key for key in self.keys if key.rpartition("/")[0] in (request["prefix"], "jobs-old")]
+        return {"type": 3, "items": [{"key": key} for key in keys], "hasMore": False}
+
+
 class MockHandler(http.server.BaseHTTPRequestHandler):
-    server: MockSource
+    server: MockSource | MockNode
+
+    def do_GET(self) -> None:
+        self.reply(self.server.answer(self.path, {"prefix": ""}))
 
     def do_POST(self) -> None:
-        body = json.dumps(
-            self.server.answer(self.path, json.loads(self.rfile.read(int(self.headers["content-length"]))))
-        ).encode()
+        self.reply(self.server.answer(self.path, json.loads(self.rfile.read(int(self.headers["content-length"])))))
+
+    def reply(self, answer: dict[str, Any]) -> None:
+        body = json.dumps(answer).encode()
         self.send_response(200)
         self.send_header("content-length", str(len(body)))
         self.end_headers()
@@ -65,12 +90,27 @@ class Dotnet(unittest.TestCase):
         old.run("put", "other/a", 1, "sessions/deep/b", 1, "user:1", 1)
         old.run("put", "sessions/a", 1, "--ttl", "1h")
         self.assertEqual(self.new.run("import", url, "orders/", "--dry-run").stdout.count("\n"), 4502)
-        self.assertIn("4502 written", self.new.run("import", url, "orders/").stdout)
+        self.assertIn("4502 written", self.new.run("import", url, "orders/", "--buckets-complete").stdout)
         self.assertEqual(self.new.run("export").stdout, exported)
-        done = self.new.run("import", url, "sessions/", "orders/", "user:", "none/", "--nx")
+        done = self.new.run("import", url, "sessions/", "orders/", "user:", "none/", "--nx", "--buckets-complete")
         self.assertIn("3 written, 4502 skipped", done.stdout)
         self.assertIn('no key begins with "none/"', done.stderr)
         self.assertAlmostEqual(self.new.json("get", "sessions/a")["ttl_ms"], 3_600_000, delta=300_000)
+
+    def test_a_short_scan_proves_nothing_and_every_node_is_listed(self) -> None:
+        urls = []
+        for keys in ["jobs/1", "jobs/2", "jobs/deep/1", "jobs-old/1"], ["jobs/3"]:
+            node = self.enterContext(MockNode(keys))
+            threading.Thread(target=node.serve_forever, daemon=True).start()
+            self.addCleanup(node.shutdown)
+            urls.append(f"http://127.0.0.1:{node.server_port}")
+        self.assertIn("name the URLs of all", self.new.run("import", urls[0], "jobs/", check=False).stderr)
+        done = self.new.run("import", ",".join(urls), "jobs/", check=False)
+        self.assertEqual((done.returncode, done.stdout.split(",")[0]), (1, "3 written"))
+        self.assertRegex(done.stderr, '(?s)further buckets may be missing.*"jobs/".*--buckets-complete')
+        self.assertTrue(self.new.json("import", ",".join(urls), "jobs/", "jobs/deep/", "--buckets-complete")["complete"])
+        exported = [json.loads(line)["key"] for line in self.new.run("export").stdout.splitlines()]
+        self.assertEqual(sorted(exported), ["jobs/1", "jobs/2", "jobs/3", "jobs/deep/1"])
 
     def test_sequences_go_on_and_never_go_back(self) -> None:
         sequences = {

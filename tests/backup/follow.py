@@ -140,6 +140,67 @@ class Follow(unittest.TestCase):
         self.assertNotIn("ttl_ms", exported["list"])
         self.assertLess(self.cluster.json("get", "renewed")["ttl_ms"], 630_000)
 
+    def test_no_client_writes_a_followed_key_before_the_cut_over(self) -> None:
+        self.follow()
+        self.redis("SET", "text", "a")
+        self.catch_up()
+        before = state(self.node)
+        for command in commands_in(
+            "SET text b; DEL text; INCR mark; APPEND text b; EXPIRE text 9; LPOP list; HSET hash a 2; RENAME text b;"
+            " MSET text b a/1 b b/1 b c/1 b; FLUSHDB"
+        ):
+            with self.subTest(command), self.assertRaisesRegex(ErrorReply, "^READONLY"):
+                self.node(*command)
+        for words in ("put", "text", "b"), ("delete", "text"), ("put", "text", "b", "c/1", "b"):
+            self.assertIn("the key follows a Redis", self.cluster.run(*words, check=False).stderr, words)
+        self.node("DEL", "c/1")
+        self.assertEqual(state(self.node), before)
+        self.kahuna_import("--cut-over")
+        self.assertEqual(self.node("APPEND", "text", "b"), 2)
+
+    def test_a_command_that_replaces_the_key_of_a_client_is_a_loss(self) -> None:
+        importer = self.follow()
+        self.node("RPUSH", "queue", "early")
+        self.redis("RPUSH", "queue", "late")
+        importer.await_log('"queue" in database 0: a client of Kahuna had written it')
+        self.kahuna_import("--cut-over", status=2)
+
+    def test_a_second_move_names_the_keys_that_redis_has_deleted(self) -> None:
+        rehearsal = self.follow()
+        self.kahuna_import("--cut-over")
+        rehearsal.wait()
+        self.redis("DEL", "list")
+        self.cluster.run("put", "native", 1)
+        importer = self.follow("--resync")
+        self.assertIn('"list" of database 0: Redis lacks it', self.kahuna_import("--verify", status=1))
+        self.assertRegex(self.kahuna_import("--cut-over", status=2), '1 keys or commands.*\n.*"list"')
+        importer.stop()
+        self.follow("--resync", "--keep-other-keys")
+        self.kahuna_import("--cut-over")
+
+    def test_a_sort_with_equal_weights_is_a_loss_and_a_function_is_none(self) -> None:
+        importer = self.follow()
+        self.redis("FUNCTION", "LOAD", "#!lua name=one\nredis.register_function('one', function() return 1 end)")
+        self.redis("SORT", "list", "ALPHA", "STORE", "plain")
+        self.redis("RPUSH", "jobs", "c", "a", "b")
+        self.redis("SORT", "jobs", "BY", "rank:*", "ALPHA", "STORE", "sorted")
+        self.catch_up()
+        self.assertIn("Kahuna has no functions", importer.log())
+        self.assertRegex(self.kahuna_import("--cut-over", status=2), '1 keys or commands.*\n.*"SORT" "jobs"')
+
+    def test_the_importer_counts_as_no_complete_replica(self) -> None:
+        self.follow()
+        self.catch_up()
+        self.assertEqual(self.redis("WAIT", 1, 2500), 0)
+
+    def test_the_importer_goes_on_after_redis_has_freed_its_backlog(self) -> None:
+        self.redis("CONFIG", "SET", "repl-backlog-ttl", 1)
+        importer = self.follow()
+        importer.kill()
+        until("the backlog is freed", lambda: b"repl_backlog_active:0" in self.redis("INFO", "replication"))
+        importer.start()
+        self.catch_up()
+
     def test_a_cache_evicts_no_followed_key(self) -> None:
         self.redis("EVAL", "for i = 1, 300 do redis.call('set', i, string.rep('v', 1000)) end", 0)
         self.follow()
@@ -201,11 +262,11 @@ class Follow(unittest.TestCase):
             "short": "SET short 300",
             "packed": "APPEND packed z",
         }
+        self.kahuna_import("--cut-over", "--force")
         for command in changes.values():
             self.node(*command.split())
         found = self.kahuna_import("--verify", status=1)
         self.assertEqual({line.split('"')[1] for line in found.splitlines()[:-1]}, set(changes))
-        self.kahuna_import("--cut-over", "--force")
         self.node("SET", "further", 1)
         self.cluster.run("put", "native", 1)
         found = self.kahuna_import("--verify", status=1)

@@ -273,9 +273,10 @@ class Operating(Case):
             shutil.copy(etcd.directory / "m1/member/snap/db", "killed.db")
         self.assertEqual(self.cluster.run("import", "saved.db", "--dry-run").stderr, "")
         for flags in ["--dry-run"], ["--keyspace", self.k.name, "--timeout", TIMEOUT_S]:
-            self.assertRegex(
-                self.cluster.run("import", "killed.db", *flags).stderr, "warning: .* revision 2.*etcdctl snapshot save"
-            )
+            refusal = self.cluster.run("import", "killed.db", *flags, check=False)
+            self.assertEqual(refusal.returncode, 2)
+            self.assertRegex(refusal.stderr, "nothing was imported: .* revision 2.*snapshot save.*--skip-hash-check")
+            self.cluster.run("import", "killed.db", "--skip-hash-check", *flags)
 
     @only_kahuna
     def test_an_imported_lease_expires(self) -> None:
@@ -284,7 +285,7 @@ class Operating(Case):
         pathlib.Path("short.db").write_bytes(
             bare.replace(bytes([8, 7, 16, 127]), bytes([8, 7, 16, 2]))
         )  # now it has 2 s
-        self.cluster.cli("import", "short.db", "--keyspace", (copy := self.cluster.keyspace()).name)
+        self.cluster.cli("import", "short.db", "--skip-hash-check", "--keyspace", (copy := self.cluster.keyspace()).name)
         with copy.watch(**ALL, start_revision=3) as watch:
             self.assertEqual(events(watch, 1), [{"type": "DELETE", "kv": {"key": "k", "mod_revision": 3}}])
 

@@ -54,6 +54,11 @@ TEST(FollowSteps, ConditionsOfTheMasterAreDropped) {
             "[0: PEXPIREAT a 5][0: XADD s MAXLEN = 5 1-1 limit 2]");
 }
 
+TEST(FollowSteps, AnEntryThatTheMasterHasDeduplicatedIsDropped) {
+  EXPECT_EQ(outline("MULTI;XADD s IDMP shop 7 1-1 a 1;XADD s IDMP shop 7 * a 1;EXEC"),
+            "[0: XADD s 1-1 a 1]");
+}
+
 TEST(FollowSteps, ATransactionAboveTheLimitIsOneLoss) {
   EXPECT_EQ(outline("MULTI;INCR a;SET b " + std::string(2000, 'x') + ";INCR c;EXEC;INCR d"),
             "[loss][0: INCR d]");

@@ -102,7 +102,7 @@ class SnapshotLoader {
 }  // namespace
 
 int import_etcd_snapshot(World& world, const ConnectOptions& connect, std::string_view file,
-                         const std::string& keyspace, bool is_dry) {
+                         const std::string& keyspace, EtcdImportOptions options) {
   const auto refused = [&connect](const Error& error) {
     return failed({error.code, error.reason, "nothing was imported: " + error.text}, connect);
   };
@@ -110,14 +110,17 @@ int import_etcd_snapshot(World& world, const ConnectOptions& connect, std::strin
   if (!snapshot) return refused(snapshot.error());
   if (const Result<> checked = check_keys(*snapshot); !checked) return refused(checked.error());
   // etcd acknowledges a write before it commits it to this file, which records no clean shutdown.
-  if (!snapshot->has_checksum)
-    console::print_error(
-        "kahuna: warning: the file is etcd's member/snap/db, not a saved snapshot, and ends at "
-        "revision {}. If that etcd was killed, is still running or was behind its cluster, its "
-        "last writes are missing. To get all of them, start etcd, run 'etcdctl snapshot save "
-        "FILE', and import that file\n",
-        snapshot->revision);
-  if (is_dry) {
+  if (!snapshot->has_checksum && !options.skips_hash_check)
+    return refused(
+        {ErrorCode::kInvalid,
+         fmt::format(
+             "the file is etcd's member/snap/db, not a saved snapshot, and ends at revision "
+             "{}. If that etcd was killed, is still running or was behind its cluster, its "
+             "last writes are missing. To get all of them, start etcd, run 'etcdctl "
+             "snapshot save FILE', and import that file. To take this one as it is, add "
+             "--skip-hash-check",
+             snapshot->revision)});
+  if (options.is_dry) {
     for (const auto& [key, change] : snapshot->keys) {
       keyspace::Pair pair = pair_of(change);
       const uint64_t ttl_ms = pair.lease == 0 ? 0 : snapshot->leases[pair.lease] * 1000;

@@ -83,6 +83,7 @@ class Export final : public Verb {
       RETURN_IF_ERROR(ask<client::Listing>(world, client, client::list, prefix_,
                                            client::ListOptions{.limit = kKeysAtOnce}));
     ASSIGN_OR_RETURN(Timestamp at, resolve(world, client, as_of_));
+    announce_to_audit_log(world, client, "export " + prefix_);
     if (format_ == "csv") console::write(kCsvHeader);
     Pager pager(world, client);
     leases_.emplace(client);
@@ -93,12 +94,12 @@ class Export final : public Verb {
           print_prefix(world, client, pager, partition::database_key(database, prefix_), at));
     if (!rdb_) return {};
     pager.write(rdb_->finish());
-    for (const std::string& key : rdb_->disputed_keys())
+    for (const auto& [key, bytes] : rdb_->disputed_keys())
       console::print_error(
           "kahuna: warning: the stream {} has a field or value of exactly {} bytes. Redis 8.8 and "
           "Valkey 9.1 abort when they read it from this file; delete that entry, and export "
           "again\n",
-          text::quoted(key), rdb::kDisputedFieldBytes);
+          text::quoted(key), bytes);
     if (rdb_->expiring_hashes() > 0)
       console::print_error(
           "kahuna: the file needs Redis 7.4 or later, since the fields of {} hashes expire. For "

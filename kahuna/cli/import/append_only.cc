@@ -98,7 +98,7 @@ Result<follow::State> begin_replay(follow::Target& target) {
   if (!state.source.empty() && state.phase != follow::Phase::kDone)
     return fail(ErrorCode::kInvalid, "this cluster follows the Redis at " + state.source +
                                          "; end that with 'kahuna import --cut-over' first");
-  return target.restart(state, "");
+  return target.restart(state, {});
 }
 
 }  // namespace

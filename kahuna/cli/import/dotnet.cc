@@ -2,6 +2,7 @@
 
 #include <set>
 
+#include "kahuna/cli/arguments/settings.h"
 #include "kahuna/cli/data/direct.h"
 #include "kahuna/cli/data/redis_entries.h"
 #include "kahuna/cli/import/dotnet_source.h"
@@ -19,8 +20,8 @@ constexpr std::string_view kDotnetSequences = "__kahuna:sequences:";
 class DotnetImport {
  public:
   DotnetImport(World& world, const ConnectOptions& connect, const DotnetImportOptions& options,
-               DotnetSource source)
-      : world_(world), connect_(connect), options_(options), source_(std::move(source)) {}
+               std::vector<DotnetSource> nodes)
+      : world_(world), connect_(connect), options_(options), nodes_(std::move(nodes)) {}
 
   Result<> run() {
     if (!options_.is_dry) {
@@ -29,6 +30,11 @@ class DotnetImport {
       announce_to_audit_log(world_, *client_, "import from " + options_.url);
     }
     has_cluster_ = true;
+    if (const size_t needed = source().nodes_to_list(); needed > nodes_.size())
+      return fail(ErrorCode::kInvalid,
+                  fmt::format("each of the source's {} nodes lists only its own keys; name the "
+                              "URLs of all, with commas",
+                              needed));
     for (const std::string& prefix : options_.prefixes) RETURN_IF_ERROR(copy_prefix(prefix));
     if (options_.copies_sequences)
       RETURN_IF_ERROR(each_page(std::string(kDotnetSequences), &DotnetImport::copy_sequences));
@@ -51,51 +57,75 @@ class DotnetImport {
                      .number("written", written_)
                      .number("skipped", skipped_)
                      .number("sequences", sequences_)
-                     .number("left_out", left_out_));
+                     .number("left_out", left_out_)
+                     .truth("complete", left_out_ == 0 && !may_lack_buckets()));
     else if (!options_.is_dry)
       console::print("{} written, {} skipped, {} sequences, {} left out\n", written_, skipped_,
                      sequences_, left_out_);
-    return left_out_ > 0 ? kNegative : kSuccess;
+    if (may_lack_buckets()) name_buckets();
+    return left_out_ > 0 || (may_lack_buckets() && !options_.is_dry) ? kNegative : kSuccess;
   }
 
  private:
   using Copy = Result<> (DotnetImport::*)(std::vector<std::string> names);
 
+  // Only the scan discovers buckets, and its reply does not show whether it was cut.
   Result<> copy_prefix(const std::string& prefix) {
-    ASSIGN_OR_RETURN(std::vector<std::string> keys, source_.scan(prefix));
+    ASSIGN_OR_RETURN(std::vector<std::string> keys, source().scan(prefix));
     const std::string shown = text::quoted(prefix);
-    if (keys.empty()) console::print_error("kahuna: warning: no key begins with {}\n", shown);
-    std::set<std::string> buckets;
-    if (keys.size() >= DotnetSource::kScannedKeysMax) {
-      for (const std::string& key : keys) buckets.insert(key.substr(0, key.rfind('/') + 1));
-      if (prefix.ends_with('/')) buckets.insert(prefix);
-      if (std::erase_if(buckets, [&](const auto& each) { return !each.starts_with(prefix); }) > 0)
-        leave_out("further keys that begin with " + shown,
-                  "the source lists only 4,096 of them; name longer prefixes, or a whole bucket "
-                  "with its '/'");
-      console::print_error(
-          "kahuna: warning: the source names only the buckets of the first 4,096 keys of {}; add "
-          "any deeper bucket as a prefix\n",
-          shown);
-    }
+    std::set<std::string> buckets;  // with their '/'
+    for (const std::string& key : keys) buckets.insert(key.substr(0, key.rfind('/') + 1));
+    if (prefix.ends_with('/')) buckets.insert(prefix);
+    if (std::erase_if(buckets, [&](const auto& each) { return !each.starts_with(prefix); }) > 0 &&
+        keys.size() >= DotnetSource::kScannedKeysMax)
+      leave_out("further keys that begin with " + shown,
+                "the source lists only 4,096 of them; name longer prefixes, or a whole bucket "
+                "with its '/'");
+    const size_t known = copied_.size();
+    const bool has_keys = !keys.empty();
     std::erase_if(keys, [&](const std::string& key) { return !copied_.insert(key).second; });
     RETURN_IF_ERROR(copy_keys(std::move(keys)));
     for (const std::string& bucket : buckets)
       RETURN_IF_ERROR(each_page(bucket, &DotnetImport::copy_keys));
+    if (!has_keys && copied_.size() == known)
+      console::print_error("kahuna: warning: no key begins with {}\n", shown);
+    buckets_.merge(buckets);
     return {};
   }
 
-  // A key may come twice, from one prefix or from two.
+  // A key may come twice, from two prefixes or two nodes. The source routes a listing by its prefix
+  // and a further '/'. Without the '/' it also lists the keys of a bucket's namesakes.
   Result<> each_page(const std::string& prefix, Copy copy) {
-    DotnetSource::Page page;
-    do {
-      ASSIGN_OR_RETURN(page, source_.list(prefix, page.cursor));
-      std::erase_if(page.keys, [&](const std::string& key) { return !copied_.insert(key).second; });
-      RETURN_IF_ERROR((this->*copy)(std::move(page.keys)));
-      if (!options_.is_dry) console::show_progress(fmt::format("{} keys written", written_));
-    } while (!page.cursor.empty());
+    const std::string routed = prefix.substr(0, prefix.size() - (prefix.ends_with('/') ? 1 : 0));
+    for (const DotnetSource& node : nodes_) {
+      DotnetSource::Page page;
+      do {
+        ASSIGN_OR_RETURN(page, node.list(routed.empty() ? prefix : routed, page.cursor));
+        std::erase_if(page.keys, [&](const std::string& key) {
+          return !key.starts_with(prefix) || !copied_.insert(key).second;
+        });
+        RETURN_IF_ERROR((this->*copy)(std::move(page.keys)));
+        if (!options_.is_dry) console::show_progress(fmt::format("{} keys written", written_));
+      } while (!page.cursor.empty());
+    }
     return {};
   }
+
+  bool may_lack_buckets() const {
+    return !options_.prefixes.empty() && !options_.are_buckets_complete;
+  }
+  void name_buckets() const {
+    console::print_error(
+        "kahuna: further buckets may be missing, since the source names only those of a prefix's "
+        "first 4,096 rows, deleted ones included. These {} buckets were read whole:\n",
+        buckets_.size());
+    for (const std::string& bucket : buckets_) console::print_error("  {}\n", text::quoted(bucket));
+    console::print_error(
+        "kahuna: add each missing bucket as a prefix, with its '/'. If none is missing, confirm "
+        "that with --buckets-complete\n");
+  }
+
+  const DotnetSource& source() const { return nodes_.front(); }
 
   void leave_out(const std::string& what, const std::string& reason) {
     ++left_out_;
@@ -109,7 +139,7 @@ class DotnetImport {
       if (!valid) leave_out("key " + text::quoted(name), valid.error().text);
       return !valid;
     });
-    ASSIGN_OR_RETURN(auto found, source_.read(names));
+    ASSIGN_OR_RETURN(auto found, source().read(names));
     catch_up(world_);
     const int64_t now_ms = (world_.host().clock->wall() - WallTime()).millis();
     std::vector<KeyEntry> entries;
@@ -141,7 +171,7 @@ class DotnetImport {
       std::vector<std::string> keys) {  // NOLINT(performance-unnecessary-value-param)
     for (const std::string& key : keys) {
       const std::string name = key.substr(std::min(key.size(), kDotnetSequences.size()));
-      ASSIGN_OR_RETURN(const auto sequence, source_.read_sequence(name));
+      ASSIGN_OR_RETURN(const auto sequence, source().read_sequence(name));
       if (!sequence) continue;
       if (options_.is_dry) {
         console::print_error("kahuna: sequence {} would go on after {}\n", text::quoted(name),
@@ -186,9 +216,9 @@ class DotnetImport {
   World& world_;
   const ConnectOptions& connect_;
   const DotnetImportOptions& options_;
-  const DotnetSource source_;
+  const std::vector<DotnetSource> nodes_;
   std::shared_ptr<client::Client> client_;
-  std::set<std::string> copied_;
+  std::set<std::string> copied_, buckets_;
   bool has_cluster_ = false;
   uint64_t written_ = 0, skipped_ = 0, sequences_ = 0, left_out_ = 0;
 };
@@ -196,9 +226,13 @@ class DotnetImport {
 }  // namespace
 
 int import_dotnet(World& world, const ConnectOptions& connect, const DotnetImportOptions& options) {
-  Result<DotnetSource> source = DotnetSource::open(options.url, options.ca_bundle);
-  if (!source) return failed(source.error(), connect);
-  DotnetImport import(world, connect, options, *std::move(source));
+  std::vector<DotnetSource> nodes;
+  for (const std::string& url : parts_of(options.url)) {
+    Result<DotnetSource> node = DotnetSource::open(url, options.ca_bundle);
+    if (!node) return failed(node.error(), connect);
+    nodes.push_back(*std::move(node));
+  }
+  DotnetImport import(world, connect, options, std::move(nodes));
   return import.report(import.run());
 }
 

@@ -5,6 +5,7 @@
 #include <atomic>
 #include <charconv>
 #include <thread>
+#include <utility>
 
 #include "kahuna/text/encoding.h"
 #include "kahuna/text/writer.h"
@@ -40,8 +41,8 @@ Result<DotnetSource> DotnetSource::open(const std::string& url, const std::strin
 std::unexpected<Error> DotnetSource::strange(const std::string& route,
                                              const std::string& what) const {
   return fail(ErrorCode::kInvalid,
-              fmt::format("{} at {} {}; the URL must be that of a Kahuna for .NET", route,
-                          url_.text(), text::printable(what)));
+              fmt::format("{} at {} {}; the URL must be that of a Kahuna for .NET, 1.1.0 or later",
+                          route, url_.text(), text::printable(what)));
 }
 
 Result<text::Json> DotnetSource::post(const std::string& route, const std::string& body,
@@ -65,6 +66,19 @@ Result<text::Json> DotnetSource::post(const std::string& route, const std::strin
     cause = "it has no leader";
   }
   return fail(ErrorCode::kUnavailable, "the source " + url_.text() + " does not serve: " + cause);
+}
+
+size_t DotnetSource::nodes_to_list() const {
+  const auto get = [this](const char* route) {
+    backup::s3::HttpRequest request{"GET", url_, {}, {}};
+    request.url.path += route;
+    const auto response = backup::s3::send_http(request, options_);
+    if (!response || !response->is_success()) return text::Json();
+    return text::parse_json(response->body).value_or(text::Json());
+  };
+  const size_t members = get("/v1/cluster/membership")["members"].items.size();
+  const int64_t factor = signed_in(get("/v1/cluster/placement")["replicationFactor"]).value_or(0);
+  return factor > 0 && std::cmp_less(factor, members) ? members : 0;
 }
 
 Result<DotnetSource::Page> DotnetSource::list(const std::string& prefix,

@@ -20,9 +20,13 @@ class DotnetSource {
   };
   Result<Page> list(const std::string& prefix, const std::string& cursor) const;
 
-  // The first kScannedKeysMax keys with the prefix, from all buckets. list() pages only one bucket.
+  // The live ones among the first kScannedKeysMax rows with the prefix, from all buckets. So a short
+  // reply may be cut too. list() pages one bucket, by the rows of this node.
   static constexpr size_t kScannedKeysMax = 4096;
   Result<std::vector<std::string>> scan(const std::string& prefix) const;
+
+  // The nodes that an import must list: all members, unless each has every key. 0: it does not say.
+  size_t nodes_to_list() const;
 
   struct Key {
     std::string value;

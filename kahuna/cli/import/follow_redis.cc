@@ -16,8 +16,9 @@ constexpr std::array kStageNames{"connecting", "receiving", "clearing",
 std::string verdict_of(const follow::Progress& now) {
   if (now.is_safe()) return "the cut-over is safe";
   if (now.losses > 0)
-    return fmt::format("the cut-over is NOT safe: {} keys or commands have not arrived",
-                       now.losses);
+    return fmt::format(
+        "the cut-over is NOT safe: {} keys or commands have not arrived, or are left over",
+        now.losses);
   if (now.is_limited) return "it waits for --verify";
   return "it is catching up";
 }
@@ -73,12 +74,13 @@ class FollowReport {
 }  // namespace
 
 int follow_redis(World& world, const ConnectOptions& connect, const follow::SourceOptions& source,
-                 bool resyncs) {
+                 bool resyncs, bool keeps_other_keys) {
   ImportSession session(world, connect, "follow the Redis at " + to_string(source.address));
   const follow::FollowOptions options{
       .source = source,
       .applier = {.on_left_out = ImportSession::report_left_out},
       .resyncs = resyncs,
+      .keeps_other_keys = keeps_other_keys,
       .on_warning = [](const auto& text) { console::print_error("kahuna: warning: {}\n", text); }};
   FollowReport report(*world.host().clock, connect.json);
   follow::Follower* running = nullptr;

@@ -58,6 +58,8 @@ class Import final : public Verb {
                   "RDB: drop the expiries of single fields of hashes");
     syntax.option("--keyspace", keyspace_,
                   "write to this keyspace of etcd's clients; it is created if it is missing");
+    syntax.option("--skip-hash-check", skips_hash_check_,
+                  "etcd: take member/snap/db, which lacks the last writes of a killed etcd");
     server_.declare(syntax);
   }
   Result<> check() override {
@@ -119,7 +121,7 @@ class Import final : public Verb {
     if (!is_dry_)
       announce_to_audit_log(world, *make_client(world, connect),
                             "import the snapshot " + file.name());
-    return import_etcd_snapshot(world, connect, bytes, keyspace_, is_dry_);
+    return import_etcd_snapshot(world, connect, bytes, keyspace_, {is_dry_, skips_hash_check_});
   }
 
   Result<EntryFileHead> read(const ImportFile& file, const EachEntries& each) const {
@@ -221,7 +223,7 @@ class Import final : public Verb {
   int64_t revision_ = 0;           // at which the file was exported
   uint64_t count_ = 0;             // of its entries
   bool if_absent_ = false, is_dry_ = false, persists_fields_ = false, evicts_ = false;
-  bool keeps_ttls_ = false;
+  bool keeps_ttls_ = false, skips_hash_check_ = false;
 };
 
 }  // namespace

@@ -10,7 +10,7 @@ namespace kahuna::cli {
 
 // follow_redis.cc
 int follow_redis(World& world, const ConnectOptions& connect, const follow::SourceOptions& source,
-                 bool resyncs);
+                 bool resyncs, bool keeps_other_keys);
 
 // cut_over.cc
 int cut_over(World& world, const ConnectOptions& connect, const follow::SourceOptions& source,

@@ -11,8 +11,12 @@ void ServerImport::declare(Syntax& syntax) {
   };
   syntax.rest("prefixes", prefixes_, "Kahuna for .NET: copy the keys that begin with these");
   flag("--sequences", copies_sequences_, "Kahuna for .NET: copy all sequences");
+  flag("--buckets-complete", are_buckets_complete_,
+       "Kahuna for .NET: the prefixes name every bucket, or the import finds the others");
   flag("--follow", follows_, "Redis: copy all keys, and apply its writes until the cut-over");
   flag("--resync", resyncs_, "with --follow: begin with a new snapshot, whatever came before");
+  flag("--keep-other-keys", keeps_other_keys_,
+       "with --resync: the cluster's further keys of Redis are no leftovers");
   flag("--verify", verifies_, "Redis or RDB: write nothing, and name the keys that differ");
   flag("--cut-over", cuts_over_, "Redis: wait for its last write, and end the import");
   flag("--accept-losses", accepts_losses_,
@@ -30,7 +34,7 @@ Result<> ServerImport::check(const std::string& source) {
   const auto refuse = [](const char* text) { return fail(ErrorCode::kInvalid, text); };
   const bool is_dotnet = is_import_url(source) && source.starts_with("http");
   const bool is_redis = is_import_url(source) && !is_dotnet;
-  if (!is_dotnet && (copies_sequences_ || !prefixes_.empty()))
+  if (!is_dotnet && (copies_sequences_ || are_buckets_complete_ || !prefixes_.empty()))
     return refuse(
         "the import takes one source; prefixes and --sequences are for a Kahuna for .NET");
   if (!is_redis && (follows_ || cuts_over_ || (verifies_ && is_dotnet)))
@@ -38,6 +42,7 @@ Result<> ServerImport::check(const std::string& source) {
   if (cuts_over_ && verifies_) return refuse("run --verify first, and then --cut-over");
   if (cuts_over_ && follows_) return refuse("leave --follow running, and run --cut-over beside it");
   if (resyncs_ && (!follows_ || cuts_over_ || verifies_)) return refuse("--resync is for --follow");
+  if (keeps_other_keys_ && !follows_) return refuse("--keep-other-keys is for --follow");
   if ((accepts_losses_ || is_forced_) && !cuts_over_)
     return refuse("--accept-losses and --force are for --cut-over");
   if (is_dotnet && prefixes_.empty() && !copies_sequences_)
@@ -56,12 +61,12 @@ Result<> ServerImport::check(const std::string& source) {
 int ServerImport::run(World& world, const ConnectOptions& connect, const std::string& url,
                       bool if_absent, bool is_dry) const {
   if (!redis_)
-    return import_dotnet(
-        world, connect,
-        {url, arguments_.tls.authorities, prefixes_, copies_sequences_, if_absent, is_dry});
+    return import_dotnet(world, connect,
+                         {url, arguments_.tls.authorities, prefixes_, copies_sequences_, if_absent,
+                          is_dry, are_buckets_complete_});
   const Duration wait = Duration::seconds(static_cast<int64_t>(wait_seconds_));
   if (verifies_) return verify_redis(world, connect, *redis_, wait);
-  if (!cuts_over_) return follow_redis(world, connect, *redis_, resyncs_);
+  if (!cuts_over_) return follow_redis(world, connect, *redis_, resyncs_, keeps_other_keys_);
   return cut_over(world, connect, *redis_, {.accepts_losses = accepts_losses_, .wait = wait},
                   is_forced_);
 }

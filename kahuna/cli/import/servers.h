@@ -22,6 +22,7 @@ class ServerImport {
   std::optional<follow::SourceOptions> redis_;
   bool follows_ = false, resyncs_ = false, verifies_ = false, cuts_over_ = false;
   bool accepts_losses_ = false, is_forced_ = false, copies_sequences_ = false;
+  bool keeps_other_keys_ = false, are_buckets_complete_ = false;
   uint64_t wait_seconds_ = 60;
   std::vector<std::string> prefixes_;
 };

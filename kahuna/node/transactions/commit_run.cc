@@ -28,7 +28,7 @@ flatbuffers::Offset<txn::Write> put_dated_write(flatbuffers::FlatBufferBuilder& 
   return txn::CreateWrite(builder, key, value, write.deletes(), write.ttl_ms(), at.value(),
                           write.revision(), write.keeps(), write.flushable(), write.identity(),
                           write.follows(), events, write.lease(), write.place(), write.attached(),
-                          write.drains());
+                          write.drains(), write.import_epoch());
 }
 
 flatbuffers::Offset<txn::Extent> put_extent(flatbuffers::FlatBufferBuilder& builder,

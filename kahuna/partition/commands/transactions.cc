@@ -14,6 +14,7 @@
 #include "kahuna/partition/format/paged_strings.h"
 #include "kahuna/partition/state/change.h"
 #include "kahuna/partition/state/due_keys.h"
+#include "kahuna/partition/state/import_epoch.h"
 #include "kahuna/partition/state/joined_strings.h"
 #include "kahuna/partition/state/pages.h"
 #include "kahuna/partition/state/steps.h"
@@ -180,6 +181,21 @@ uint64_t lease_of(const txn::Write& write) {
 bool has_lost_its_lease(const txn::Write& write, Change& change) {
   return lease_of(write) != 0 &&
          is_attachment_void(change, write.lease(), write.place(), Watermark(write.attached()));
+}
+
+// Why an import forbids one of these writes or steps. Empty: it forbids none.
+Result<std::string_view> find_followed_key(const List<txn::Write>* writes,
+                                           const List<txn::Step>* steps, Change& change) {
+  Result<std::string_view> refusal;
+  if (change.import_epoch() == 0) return refusal;
+  const auto check = [&](const Bytes* key, uint64_t epoch) {
+    if (refusal && refusal->empty())
+      refusal = refusal_by_import(position_of(view_of(key)), epoch, change);
+  };
+  for (const txn::Write* write : all(writes)) check(write->key(), write->import_epoch());
+  for (const txn::Step* step : all(steps))
+    if (Step::What(step->what()) != Step::What::kGet) check(step->key(), 0);
+  return refusal;
 }
 
 // --- writing ---
@@ -584,6 +600,8 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
     held = held && is_met;
   }
   const auto* steps = held ? transaction.then() : transaction.otherwise();
+  ASSIGN_OR_RETURN(const auto followed, find_followed_key(transaction.writes(), steps, change));
+  if (!followed.empty()) return refuse_for_good(std::string(followed), change);
   ASSIGN_OR_RETURN(const size_t bytes, result_bytes(steps, change));
   if (bytes > kResultBytesMax) return refuse_for_good("it would read more than 4 MiB", change);
   if (has_results(steps)) {
@@ -658,6 +676,11 @@ Result<Reply> apply_prepare(const CommandView& command, Change& change) {
     const bool purged = Timestamp(write->at()) < change.purged();
     if (purged || !is_as_read(position, *found, *write, change)) return conflict_at(position);
     if (has_lost_its_lease(*write, change)) return conflict_at(position);
+  }
+  // A repeated Prepare has its intents, and must get the first one's answer.
+  if (!writes.empty()) {
+    ASSIGN_OR_RETURN(const auto followed, find_followed_key(body->writes(), nullptr, change));
+    if (!followed.empty()) return Reply{.outcome = Outcome::kUnfit, .body = std::string(followed)};
   }
   for (auto& [position, write] : writes) {
     if (write->follows() && transactions.find(position)) {

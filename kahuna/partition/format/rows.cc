@@ -16,7 +16,7 @@ namespace {
 using engine::RowKind;
 
 constexpr char kFormat = 1, kRecordFormat = 2, kOperationsFormat = 2, kStateFormat = 3, kVacantFormat = 2;
-constexpr char kAgesFormat = 4, kDowntimeFormat = 5;  // of the state
+constexpr char kAgesFormat = 4, kDowntimeFormat = 5, kImportFormat = 6;  // of the state
 constexpr size_t kIdBytes = 8 + 8, kAgeBytes = 8 + 8;
 // Of records.
 constexpr char kTombstoneFlag = 1, kDeadlineFlag = 2, kLeaseFlag = 4, kTypeFlag = 8,
@@ -27,7 +27,8 @@ constexpr size_t kOperationsRow = 1 + 8 + 8;
 constexpr size_t kOperationBytes = 8 + 8 + 8 + 8 + 8 + 1, kOperationBytes2 = kOperationBytes + 8;
 // Of the state's formats 1 to 5.
 constexpr uint64_t kLeftBit = uint64_t{1} << 63;
-constexpr std::array<size_t, 5> kStateValue{1 + 2 * 8, 1 + 3 * 8, 1 + 5 * 8, 1 + 5 * 8, 1 + 5 * 8};
+constexpr std::array<size_t, 6> kStateValue{1 + 2 * 8, 1 + 3 * 8, 1 + 5 * 8,
+                                            1 + 5 * 8, 1 + 5 * 8, 1 + 5 * 8};
 constexpr size_t kInstallValueHeader = 1 + 4 * 8;
 constexpr size_t kDescriptorValueHeader = 1 + 2 * 8;
 static_assert(engine::kVersionSuffixBytes == sizeof(uint64_t) * 2 + sizeof(uint32_t));
@@ -253,8 +254,9 @@ void make_state_value(const StateRow& state, std::string& value) {
   append_little(value, static_cast<uint64_t>(state.first_token.value()));
   append_little(value, state.ephemeral_begins | (state.ephemeral_left ? kLeftBit : 0));
   append_little(value, state.purged.value());
-  if (state.level >= kDowntimeLevel && !state.downtime.empty()) {
-    value[0] = kDowntimeFormat;
+  if (state.import_epoch != 0) append_little(value, state.import_epoch);
+  if (state.import_epoch != 0 || (state.level >= kDowntimeLevel && !state.downtime.empty())) {
+    value[0] = state.import_epoch != 0 ? kImportFormat : kDowntimeFormat;
     state.downtime.append_to(value);
   }
   for (const ReplyAges::Step& step : state.ages.steps)
@@ -401,7 +403,7 @@ bool is_newer_state_value(std::string_view value, SemanticLevel known) {
   const int format = known <= kFirstSemanticLevel ? kStateFormat - 1
                      : known < kKeptRepliesLevel  ? kStateFormat
                      : known < kDowntimeLevel     ? kAgesFormat
-                                                  : kDowntimeFormat;
+                                                  : kImportFormat;
   return !value.empty() && uint8_t(value[0]) > format;
 }
 
@@ -411,11 +413,13 @@ std::optional<StateRow> read_state_value(std::string_view value) {
   const size_t least = kStateValue[format - 1];
   ReplyAges ages;
   std::optional<Downtime> downtime = Downtime();
+  uint64_t import_epoch = 0;
   if (format >= kAgesFormat) {
-    const size_t fixed = least + 24;
-    if (value.size() < fixed) return std::nullopt;
-    std::string_view rest = value.substr(fixed);
-    if (format == kDowntimeFormat) downtime = Downtime::take_from(rest);
+    const size_t fixed = least + 24, epoch_bytes = format == kImportFormat ? 8 : 0;
+    if (value.size() < fixed + epoch_bytes) return std::nullopt;
+    if (epoch_bytes > 0) import_epoch = read_little(value, fixed);
+    std::string_view rest = value.substr(fixed + epoch_bytes);
+    if (format >= kDowntimeFormat) downtime = Downtime::take_from(rest);
     if (!downtime || rest.size() % kAgeBytes != 0) return std::nullopt;
     for (size_t at = 0; at < rest.size(); at += kAgeBytes)
       ages.steps.push_back({Watermark(read_little(rest, at)), LogTime(read_little(rest, at + 8))});
@@ -427,6 +431,7 @@ std::optional<StateRow> read_state_value(std::string_view value) {
   StateRow state{.last = Watermark(read_little(value, 1)), .floor = Watermark(read_little(value, 9))};
   state.ages = std::move(ages);
   state.downtime = *std::move(downtime);
+  state.import_epoch = import_epoch;
   if (format >= 2) state.log_time = LogTime(read_little(value, 17));
   state.version = Timestamp(state.last.value());  // which were the versions
   if (format >= 3) {

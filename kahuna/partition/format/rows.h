@@ -108,6 +108,7 @@ struct StateRow {
   Timestamp purged;
   ReplyAges ages;
   Downtime downtime = {};
+  uint64_t import_epoch = 0;  // held_keys.h
   friend bool operator==(const StateRow&, const StateRow&) = default;
 };
 

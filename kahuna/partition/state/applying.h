@@ -37,6 +37,10 @@ class StateMachine::Applying final : public Change {
   }
   bool is_ephemeral() const override { return state_.limits.forgotten_names != nullptr; }
   LogTime key_time() const override { return state_.downtime.key_time(log_time()); }
+  uint64_t import_epoch() const override { return state_.import_epoch; }
+  void raise_import_epoch(uint64_t epoch) override {
+    state_.import_epoch = std::max(state_.import_epoch, epoch);
+  }
   Term term() const override { return entry_.term; }
   SemanticLevel level() const override { return state_.level; }
   void keep_earlier_writes() override { ++ordinal_; }

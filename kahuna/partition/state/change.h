@@ -64,6 +64,9 @@ class Change {
   // Whether a restore or a recovery has made this cluster (restored.h).
   virtual bool is_restored() const = 0;
   virtual bool is_ephemeral() const = 0;
+  // format/held_keys.h.
+  virtual uint64_t import_epoch() const = 0;
+  virtual void raise_import_epoch(uint64_t epoch) = 0;
   // --- transactions ---
   virtual Transactions& transactions() = 0;
   // The recorded reply of an operation, if any; and whether it may have run without a record.

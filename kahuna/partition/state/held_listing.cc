@@ -68,6 +68,7 @@ std::optional<HeldPage> decode_held_page(std::string_view body) {
   if (!table) return std::nullopt;
   HeldPage page;
   for (const keys::Listed* item : all((*table)->items())) page.keys.push_back(text_of(item->key()));
+  page.epoch = (*table)->epoch();
   if ((*table)->next()) page.next = held_query_of(*(*table)->next());
   return page;
 }
@@ -89,7 +90,7 @@ Result<Answer> read_held_keys(StateMachine& state, const Query& query) {
                   const auto list = builder.CreateVector(items);
                   flatbuffers::Offset<keys::ListHeld> next;
                   if (page.next) next = put_held_query(builder, *page.next);
-                  return keys::CreateHeldKeys(builder, list, next);
+                  return keys::CreateHeldKeys(builder, list, next, state.import_epoch());
                 })};
 }
 

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/partition/format/held_keys.h"
 #include "kahuna/partition/state/kinds.h"
 
 namespace kahuna::partition {
@@ -27,7 +28,8 @@ std::optional<HeldQuery> decode_held_query(std::string_view body);
 
 struct HeldPage {
   std::vector<std::string> keys;
-  std::optional<HeldQuery> next;  // none: the walk has ended
+  std::optional<HeldQuery> next;     // none: the walk has ended
+  uint64_t epoch = kAnyImportEpoch;  // of its partition; the default: it is of all partitions
 };
 std::optional<HeldPage> decode_held_page(std::string_view body);
 

@@ -14,6 +14,7 @@
 #include "kahuna/partition/state/dump.h"
 #include "kahuna/partition/state/eviction.h"
 #include "kahuna/partition/state/held_listing.h"
+#include "kahuna/partition/state/import_epoch.h"
 #include "kahuna/partition/state/joined_strings.h"
 #include "kahuna/partition/state/keyspaces.h"
 #include "kahuna/partition/state/split_merge.h"
@@ -528,6 +529,18 @@ constexpr std::array kKinds{
          .reach = reach_of_walk<decode_held_query>,
          .keys = KeyPlace::kNone,
          .counts_as_load = false},
+    Kind{.number = kImportEpoch,
+         .name = "import-epoch",
+         .permission = Permission::kAdmin,
+         .level = kImportEpochLevel,
+         .validate = validate_epoch_raise,
+         .apply = apply_epoch_raise,
+         .is_inner = true,
+         .is_durable = true,
+         .checks_itself = true,
+         .is_of_nodes = true,
+         .reach = reach_of_walk<decode_epoch_raise>,
+         .keys = KeyPlace::kNone},
     Kind{.number = kEvict,
          .name = "evict",
          .permission = Permission::kAdmin,

@@ -57,6 +57,7 @@ struct StateMachine::State {
       floor;  // highest stamp drawn; highest stamp whose record was evicted; floor <= last
   LogTime log_time;
   Downtime downtime;
+  uint64_t import_epoch = 0;  // format/held_keys.h
   SemanticLevel level = kFirstSemanticLevel;
   Timestamp version;                 // highest drawn; before level 3 it equals `last`
   Timestamp horizon, saved_horizon;  // as in the header
@@ -133,8 +134,8 @@ struct StateMachine::State {
   // All but the records, with the newest so many stored replies (state_hash.cc).
   void digest_bookkeeping(Hash128& hash, size_t replies) const;
   StateRow state_now() const {
-    return {last,           floor,  log_time, level,   version, first_token, ephemeral_begins,
-            ephemeral_left, purged, ages,     downtime};
+    return {last,           floor,  log_time, level,    version,     first_token, ephemeral_begins,
+            ephemeral_left, purged, ages,     downtime, import_epoch};
   }
 
   // Stored replies (state_replies.cc).

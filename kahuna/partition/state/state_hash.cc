@@ -64,6 +64,7 @@ void StateMachine::State::digest_bookkeeping(Hash128& hash, size_t replies) cons
     downtime.append_to(bytes);
     hash.add(as_bytes(bytes));
   }
+  if (import_epoch != 0) hash.add(import_epoch);
   transactions.digest(hash);
   if (!merges.empty()) hash.add(as_bytes(encode_merges(merges)));
 }

@@ -18,6 +18,7 @@
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/partition/state/applying.h"
 #include "kahuna/partition/state/command.h"
+#include "kahuna/partition/state/import_epoch.h"
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/partition/state/pages.h"
 #include "kahuna/partition/state/state.h"
@@ -61,6 +62,7 @@ Result<> StateMachine::State::load(const OperationTable* inherited) {
     purged = state->purged;
     ages = state->ages;
     downtime = state->downtime;
+    import_epoch = state->import_epoch;
   }
   ASSIGN_OR_RETURN(found, engine.get(make_horizon_row(descriptor.id), value));
   if (found) {
@@ -132,7 +134,9 @@ Result<Reply> StateMachine::State::run(const Kind& kind, const CommandView& comm
   const OperationId& id = command.operation;
   Watermark stamp = std::max({last, id.birth, command.watermark}).next();
   Applying change(*this, entry, command, kind.is_inner ? last : stamp);
-  Result<Reply> reply = kind.apply(command, change);
+  const bool may_be_held = is_following(import_epoch) && !kind.checks_itself && !kind.is_inner;
+  Result<Reply> reply =
+      may_be_held ? apply_unless_held(kind, command, change) : kind.apply(command, change);
   if (reply && change.drops_trees())
     if (auto dropped = change.drop_trees(); !dropped) reply = fail(std::move(dropped.error()));
   if (!reply || (reply->outcome == Outcome::kWaits && !kind.is_inner && !kind.checks_itself))
@@ -356,6 +360,9 @@ Result<std::vector<Mortal>> StateMachine::first_mortal(const Mortal& after, size
   const Derived& derived = state_->derived;
   return (set == DeadlineSet::kAll ? derived.deadlines : derived.urgent_deadlines)
       .first(after, count);
+}
+uint64_t StateMachine::import_epoch() const {
+  return state_->import_epoch;
 }
 bool StateMachine::is_derived() const {
   return !state_->derived.walks() && state_->derived.counts.is_refined();

@@ -296,6 +296,7 @@ class StateMachine {
   Timestamp last_version() const;
   LogTime log_time() const;  // P7
   const Downtime& downtime() const;
+  uint64_t import_epoch() const;  // format/held_keys.h
   // The clock of the deadlines of keys, at that log time.
   LogTime key_time(LogTime at) const { return downtime().key_time(at); }
   // Gives an ephemeral store the key time of its partition.

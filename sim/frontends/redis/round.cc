@@ -56,6 +56,18 @@ void Round::expect(const std::string& text, const std::string& items) {
   require(items.empty() || reply == command_of(items), items);
 }
 
+// It may still arrive later, unless it was refused.
+void Round::expect_no_effect(const std::string& text) {
+  if (has_ended_ || caller().pool.is_stopped()) return;
+  last_call_ = caller().begin(kDatabaseRoundKey, setup_.arrival, /*writes=*/true);
+  last_text_ = text;
+  const std::vector<Command> commands(1, command_of(text));
+  last_reply_ = caller().send(suspend(), commands, random(), database());
+  if (last_reply_.text.starts_with("READONLY")) last_reply_ = {.type = Value::Type::kNil};
+  if (!caller().end(last_call_, last_reply_)) has_ended_ = has_unknown_write_ = true;
+  require(last_reply_.type == Value::Type::kNil || describe(last_reply_) == "0", "no effect");
+}
+
 void Round::sleep(Duration time) const {
   suspend().sleep_until(suspend().fibers().clock().now() + time);
 }

@@ -30,6 +30,8 @@ class Round {
   void require(bool holds, std::string_view rule);
   // `items` are separated by blanks. Empty: later commands check the effect.
   void expect(const std::string& text, const std::string& items);
+  // One attempt of a write that must change nothing. An error reply is allowed.
+  void expect_no_effect(const std::string& text);
   void sleep(Duration time) const;
 
   bool has_ended() const { return has_ended_; }

@@ -20,6 +20,8 @@ Reply reply_of(const Error& error) {
   // Libraries recognise a full Redis by these words.
   if (error.code == ErrorCode::kTooLarge && error.reason == Reason::kQuota)
     return Reply::error("OOM command not allowed when used memory > 'maxmemory': " + error.text);
+  if (error.reason == Reason::kReadOnly)
+    return Reply::error("READONLY You can't write against a read only replica: " + error.text);
   switch (error.code) {
     case ErrorCode::kUnauthenticated:
       return Reply::error("NOAUTH Authentication required: " + error.text);

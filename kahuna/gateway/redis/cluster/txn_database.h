@@ -121,6 +121,7 @@ class TxnDatabase final : public Database {
   bool has_field_expiry() const override;
   bool has_joined_strings() const override;
   bool holds_keys() const override { return holds_keys_; }
+  std::vector<std::string> replaced_keys() const override;
   int64_t now_ms() override;
   uint64_t random() override;
   Result<> spend(Duration work) override;
@@ -146,9 +147,10 @@ class TxnDatabase final : public Database {
     Seen seen;
     KeyState state;
     bool flushable = false;
-    bool lacks_value = false;  // of a string
-    bool is_guess = false;     // its read was skipped
-    bool loses_ttl = false;    // a write must not keep its stored time to live
+    bool lacks_value = false;    // of a string
+    bool is_guess = false;       // its read was skipped
+    bool loses_ttl = false;      // a write must not keep its stored time to live
+    bool is_of_clients = false;  // an import reads it as absent
   };
   struct Page {
     std::optional<std::string> stored, written;  // empty: there is no such page

@@ -29,6 +29,14 @@ void TxnDatabase::translate_found(std::string_view key, Found& found) {
   seen = {.is_held = own.is_held};
   found.loses_ttl = true;
   found.lacks_value = false;
+  found.is_of_clients = holds_keys_;
+}
+
+std::vector<std::string> TxnDatabase::replaced_keys() const {
+  std::vector<std::string> keys;
+  for (const auto& [key, slot] : slots_)
+    if (slot.value && slot.found && slot.found->is_of_clients) keys.push_back(key);
+  return keys;
 }
 
 void TxnDatabase::translate_written(std::string_view key, Slot& slot) {

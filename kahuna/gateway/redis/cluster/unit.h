@@ -61,6 +61,7 @@ struct Unit {
   // Its client holds a claim, for which the queues of leaders may be waiting. So it runs on its
   // client's node. The unit of an EXEC takes over the claim. pack() leaves these out.
   bool has_turn = false;
+  bool is_import = false;   // it validates the state of an import, and may write held keys
   bool holds_keys = false;  // its commands are those of a followed Redis, and run alone
   Timestamp age;
   txn::ClaimSet held;

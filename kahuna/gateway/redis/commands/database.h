@@ -6,6 +6,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "kahuna/collections/storage.h"
 #include "runtime/error.h"
@@ -39,6 +40,8 @@ class Database : public collections::Storage {
   virtual void remove(std::string_view key) = 0;
   // The commands are those of a followed Redis, so a time to live that is over removes no key.
   virtual bool holds_keys() const { return false; }
+  // Of such commands: the stored names of the clients' keys that they took for absent, and have written.
+  virtual std::vector<std::string> replaced_keys() const { return {}; }
   // Adds a keyspace notification to a write of the key, for events that events.h cannot derive.
   virtual void notify(std::string_view /*key*/, std::string_view /*event*/) {}
 

@@ -6,6 +6,7 @@
 #include "kahuna/gateway/redis/execution/transaction.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/state/held_listing.h"
+#include "kahuna/partition/state/import_epoch.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
@@ -44,6 +45,17 @@ Result<partition::HeldPage> list_database(Scope scope, const follow::Request& re
   query->after.position = std::move(names.next);
   if (query->after.position.empty()) query.reset();
   return partition::HeldPage{std::move(names.keys), std::move(query)};
+}
+
+Result<> raise_import_epoch(Suspend s, Cluster& cluster, const std::string& walk, uint64_t epoch) {
+  const std::optional<partition::HeldQuery> query = partition::decode_held_query(walk);
+  if (!query) return malformed_follow_request();
+  const node::Response response =
+      cluster.call(s, {.command = {.kind = partition::kImportEpoch,
+                                   .key = "held",
+                                   .body = partition::encode_epoch_raise({query->from, epoch})},
+                       .own = true});
+  return response.ok() ? Result<>() : fail(response.error);
 }
 
 Result<follow::Response> run_follow_unit(Suspend s, ServerContext& context, FollowUnit& unit) {
@@ -107,8 +119,9 @@ Result<follow::Response> FollowServer::respond(Suspend s, const follow::Request&
   }
   RETURN_IF_ERROR(s.charge()->take(
       value.size() + (kFollowedCopies * std::min(value.size(), follow::kPartBytesMax))));
-  FollowUnit unit(context_.commands, request, cluster.wall_ms());
-  if (request.verb != kRemove && request.verb != kRelease) {
+  FollowUnit unit(context_.commands, request, cluster.wall_ms(),
+                  cluster.service.view().level() >= kImportEpochLevel);
+  if (!follow::is_walk(request.verb)) {
     auto commands = follow::unpack_commands(value);
     if (!commands) return malformed_follow_request();
     unit.add_commands(*std::move(commands));
@@ -117,9 +130,14 @@ Result<follow::Response> FollowServer::respond(Suspend s, const follow::Request&
   ASSIGN_OR_RETURN(const partition::HeldPage page, request.database > 0
                                                        ? list_database({s, context_}, request)
                                                        : list_held_keys(s, cluster, request.walk));
-  unit.add_held_keys(page.keys);
+  if (request.verb != kFence) unit.add_held_keys(page.keys);
   ASSIGN_OR_RETURN(follow::Response response, run_follow_unit(s, context_, unit));
   if (page.next) response.walk = partition::encode_held_query(*page.next);
+  // A replaced importer may have written since the listing, so the walk repeats this page.
+  if (response.is_done && page.epoch < response.state.epoch) {
+    RETURN_IF_ERROR(raise_import_epoch(s, cluster, request.walk, response.state.epoch));
+    response.walk = request.walk;
+  }
   return response;
 }
 

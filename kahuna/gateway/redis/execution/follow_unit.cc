@@ -18,10 +18,12 @@ std::string loss_of(Args args, uint64_t database, std::string_view reason) {
 
 }  // namespace
 
-FollowUnit::FollowUnit(const Commands& commands, const follow::Request& request, int64_t now_ms)
+FollowUnit::FollowUnit(const Commands& commands, const follow::Request& request, int64_t now_ms,
+                       bool has_epochs)
     : known_(commands),
       request_(request),
       now_ms_(now_ms),
+      has_epochs_(has_epochs),
       first_{.name = "follow",
              .keys = {1, 1},
              .run = [this](Args, Database& db) { return compare_state(db); }},
@@ -34,6 +36,7 @@ FollowUnit::FollowUnit(const Commands& commands, const follow::Request& request,
                      .writes = true,
                      .run = [this](Args args, Database& db) { return end_holds(args, db); },
                      .ignores_values = true} {
+  unit_.is_import = true;
   unit_.holds_keys = request.verb != follow::Verb::kRelease;
   unit_.jobs.push_back({.command = &first_, .args = kStateArgs});
 }
@@ -81,8 +84,7 @@ void FollowUnit::add_held_keys(const std::vector<std::string>& keys) {
 }
 
 const Unit& FollowUnit::finish() {
-  using enum follow::Verb;
-  if (request_.verb != kRead && request_.verb != kRemove && request_.verb != kRelease)
+  if (request_.verb != follow::Verb::kRead && !follow::is_walk(request_.verb))
     unit_.jobs.push_back({.command = &last_, .args = kStateArgs});
   return unit_;
 }
@@ -100,10 +102,15 @@ Result<Reply> FollowUnit::compare_state(Database& db) {
   has_other_state_ = !next && request_.verb != follow::Verb::kRead;
   if (has_other_state_) return fail(ErrorCode::kInvalid, "the import has another state");
   next_ = next.value_or(found_);
+  if (!has_epochs_) next_.epoch = 0;
   return Reply::ok();
 }
 
 Result<Reply> FollowUnit::write_state(Database& db) {
+  for (const std::string& name : db.replaced_keys()) {
+    const auto [database, key] = partition::split_database(name);
+    response_.losses.push_back(follow::describe_replaced_key(key, static_cast<uint64_t>(database)));
+  }
   for (const std::string& loss : response_.losses) next_.add_loss(loss);
   db.put(follow::kStateKey, encode(next_), std::nullopt);
   return Reply::ok();

@@ -15,7 +15,8 @@ namespace kahuna::gateway::redis {
 class FollowUnit {
  public:
   // The references, and the bytes of all arguments and keys, outlive it.
-  FollowUnit(const Commands& commands, const follow::Request& request, int64_t now_ms);
+  FollowUnit(const Commands& commands, const follow::Request& request, int64_t now_ms,
+             bool has_epochs);
   FollowUnit(const FollowUnit&) = delete;
   FollowUnit& operator=(const FollowUnit&) = delete;
 
@@ -41,6 +42,7 @@ class FollowUnit {
   const Commands& known_;
   const follow::Request& request_;
   const int64_t now_ms_;
+  const bool has_epochs_;  // by the level of the cluster
   Command first_, last_, for_held_keys_;
   std::map<const Command*, Command> wrapped_;
   std::vector<follow::PackedCommand> commands_;

@@ -10,6 +10,7 @@
 #include "kahuna/gateway/redis/execution/scope.h"
 #include "kahuna/node/admission/fiber_permit.h"
 #include "kahuna/node/client/router_sender.h"
+#include "kahuna/partition/format/held_keys.h"
 #include "runtime/memory_refusals.h"
 #include "runtime/probe.h"
 #include "runtime/reason.h"
@@ -72,6 +73,7 @@ class SharedRun {
     MemoryCharge& charge = *batch_.sender().charge;
     TxnDatabase db(s_, cluster_, batch_.sender(), *attempt, charge, new_progress());
     if (open_.front()->unit.holds_keys) db.hold_keys();
+    if (open_.front()->unit.is_import) attempt->set_import_epoch(partition::kAnyImportEpoch);
     db.set_has_snapshot(reads_snapshot);
     Result<End> end = try_once(*attempt, db);
     if (db.needs_snapshot()) {

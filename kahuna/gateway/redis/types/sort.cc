@@ -107,6 +107,13 @@ Result<> sort_items(Database& db, const SortOptions& options, Items& items) {
   }
   std::ranges::sort(items, collections::paced_less(db),
                     [](const Item& item) { return std::tie(item.score, item.value, item.name); });
+  // Redis leaves the order of equal texts to its C library, so an import cannot repeat it.
+  const auto is_tie = [](const Item& one, const Item& next) {
+    return one.score == next.score && one.value == next.value && one.name != next.name;
+  };
+  if (db.holds_keys() && options.is_alphabetic &&
+      std::ranges::adjacent_find(items, is_tie) != items.end())
+    return refuse("some elements have equal weights, so their order in Redis is not known");
   return {};
 }
 

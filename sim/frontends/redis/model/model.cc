@@ -543,6 +543,7 @@ bool is_command_error(const Value& reply) {
                             kArity,
                             "EXECABORT",
                             "NOSCRIPT",
+                            "READONLY",
                             "NOGROUP",
                             "BUSYGROUP",
                             "BUSYKEY",

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
 
 #include "kahuna/follow/cut_over.h"
 #include "kahuna/follow/follower.h"
@@ -92,7 +93,8 @@ class Moves::MoveRound : public Round {
     keep_database();
     source_.transfer();
     log_->options = {.source = {.address = source_.address(), .spool_memory_bytes = 200},
-                     .applier = {.batch_commands = random().between(3, 12)}};
+                     .applier = {.batch_commands = random().between(3, 12)},
+                     .keeps_other_keys = true};
     start_importer(/*kills=*/true);
     await([&] { return call("LLEN log") == Texts{"1"} && is_streaming(); });
     log_->has_snapshot = true;
@@ -141,8 +143,18 @@ class Moves::MoveRound : public Round {
       case 3: return source_.break_connections(random(), random().chance(1, 3));
       case 4:
       case 5: return check_transactions();
+      case 6:
+      case 7: return try_write();
       default: return;
     }
+  }
+
+  // MOV4. While a new snapshot loads, the keys are absent, and these commands create none.
+  void try_write() {
+    constexpr std::array kWrites{"SET sent 0 XX", "DEL owed", "LPOP log", "RPUSHX log 0",
+                                 "PEXPIRE sent 1"};
+    if (!caller().issuer.state().workload.may_lack(kImportEpochLevel))
+      expect_no_effect(kWrites.at(random().below(kWrites.size())));
   }
 
   // MOV1. A new snapshot has a new owner, and its keys arrive one by one.
@@ -171,6 +183,7 @@ class Moves::MoveRound : public Round {
     for (uint64_t number = 2; number <= count; ++number) numbers += fmt::format(" {}", number);
     expect("LRANGE log 0 -1", numbers);
     expect("MULTI;TTL log;LLEN own;EXEC", "-1 1");
+    expect("MSET sent 0 later 0", "OK");
     if (!has_ended()) SOMETIMES(sim_redis_move_is_cut_over);
   }
 
