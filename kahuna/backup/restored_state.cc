@@ -120,13 +120,15 @@ std::optional<std::string> RestoredState::skip_numbers(std::string_view name,
                                                        std::string_view value) {
   auto sequence = partition::read_sequence(value);
   // A sequence that cycles repeats its numbers anyway.
-  if (!sequence || sequence->cycle || sequence->exhausted) return std::nullopt;
-  if (target_.skipped_numbers == 0) {
+  if (!sequence || sequence->cycle) return std::nullopt;
+  // The old cluster may have raised the bound of an exhausted one.
+  sequence->is_unconfirmed = !target_.skipped_numbers;
+  if (sequence->is_unconfirmed && !sequence->exhausted)
     founded_.repeating_sequences.emplace_back(name);
-    return std::nullopt;
+  if (target_.skipped_numbers.value_or(0) > 0 && !sequence->exhausted) {
+    partition::take(*sequence, target_.skipped_numbers.value_or(0), /*as_many=*/true);
+    if (sequence->exhausted) founded_.exhausted_sequences.emplace_back(name);
   }
-  partition::take(*sequence, target_.skipped_numbers, /*as_many=*/true);
-  if (sequence->exhausted) founded_.exhausted_sequences.emplace_back(name);
   return partition::write_sequence(*sequence);
 }
 

@@ -19,15 +19,18 @@
 
 namespace kahuna::backup {
 
+inline constexpr uint64_t kSkippedNumbersMax = 1'000'000'000'000;
+
 struct Target {
   std::string directory;
   // 1 to 9. A single founder gets the directory itself, and several get one each inside it.
   std::vector<std::pair<std::string, Address>> founders = {};
   size_t partitions = 16;
-  uint64_t skipped_tokens = 0;   // the next fencing token of every lock rises by at least so much
-  uint64_t skipped_numbers = 0;  // of every sequence that does not cycle
-  bool resets_clock = false;     // NC6
-  bool keeps_ttls = false;       // keys too keep the time that they had left
+  uint64_t skipped_tokens = 0;  // the next fencing token of every lock rises by at least so much
+  // Of every sequence that does not cycle. None: they wait (SQ3 of partition/format/sequence.h).
+  std::optional<uint64_t> skipped_numbers = {};
+  bool resets_clock = false;  // NC6
+  bool keeps_ttls = false;    // keys too keep the time that they had left
 
   std::string directory_of(const std::string& name) const {
     return founders.size() == 1 ? directory : directory + "/" + name;
@@ -44,7 +47,7 @@ struct Founded {
   node::BackupSchedule schedule = {};   // NC7
   bool is_clock_behind = false;         // this machine's clock is behind `at`: NC5 may fail
   Timestamp reset_to = {};              // 0: the timeline continues above `at`
-  // Sequences that may give out numbers again, and those that Target::skipped_numbers has used up.
+  // Sequences that wait for their next number, and those that Target::skipped_numbers has used up.
   std::vector<std::string> repeating_sequences = {}, exhausted_sequences = {};
 };
 

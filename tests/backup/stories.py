@@ -282,7 +282,13 @@ def nothing_repeats():
         taken, number = tokens(old), int(old("seq", "next", "invoices"))
     new = Nodes("second")
     warning = subprocess.run([PROGRAM, "restore", "once", *new.target], capture_output=True, check=True).stderr
-    assert b'again: "invoices", "short".' in warning, warning
+    assert b'repeat some: "invoices", "short".' in warning, warning
+    with new:
+        refusal = subprocess.run([PROGRAM, "seq", "next", "invoices", *new.connect], capture_output=True, check=False)
+        assert b"'kahuna seq alter invoices --next NUMBER'" in refusal.stderr and not refusal.stdout, refusal
+        assert int(new("seq", "next", "round")) == 1
+        new("seq", "alter", "invoices", "--next", "70")
+        assert int(new("seq", "next", "invoices")) == 70
     for _ in range(3):  # each crash loses the ephemeral locks
         with new:
             taken = rise(new, taken)

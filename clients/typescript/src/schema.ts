@@ -520,6 +520,7 @@ export interface Sequence {
   gapless: boolean;
   next: bigint;
   exhausted: boolean;
+  isUnconfirmed: boolean;
 }
 export const Sequence = new Table<Sequence>([
   ['increment', 0, 'q', 0n],
@@ -529,6 +530,7 @@ export const Sequence = new Table<Sequence>([
   ['gapless', 4, '?', false],
   ['next', 5, 'q', 0n],
   ['exhausted', 6, '?', false],
+  ['isUnconfirmed', 7, '?', false],
 ]);
 
 export interface Alter {
@@ -615,6 +617,7 @@ export interface Write {
   place: bigint;
   attached: bigint;
   drains: boolean;
+  importEpoch: bigint;
 }
 export const Write = new Table<Write>([
   ['key', 0, 'bytes', EMPTY],
@@ -632,6 +635,7 @@ export const Write = new Table<Write>([
   ['place', 12, 'Q', 0n],
   ['attached', 13, 'Q', 0n],
   ['drains', 14, '?', false],
+  ['importEpoch', 15, 'Q', 0n],
 ]);
 
 export interface Condition {

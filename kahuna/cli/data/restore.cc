@@ -34,9 +34,10 @@ class Founder : public Verb {
     syntax.option("--name", name_,
                   "write the directory of this founder alone; the others start empty and join it");
     syntax.option("--partitions", partitions_, "of the new cluster, 1..16384");
-    syntax.option(
-        "--skip-sequences", numbers_,
-        "numbers that every sequence skips, since the old cluster may have issued later ones");
+    syntax.option("--skip-sequences", numbers_,
+                  "numbers that every sequence skips, since the old cluster may have issued later "
+                  "ones (none: "
+                  "each sequence refuses until 'kahuna seq alter --next')");
     syntax.option("--skip-tokens", tokens_,
                   "fencing tokens to skip at least; they jump ahead without it too");
   }
@@ -50,9 +51,10 @@ class Founder : public Verb {
         assign(target_.skipped_tokens, console::Setting::kNumber, tokens_, "--skip-tokens"));
     if (target_.skipped_tokens > 1'000'000'000'000)
       return fail(ErrorCode::kInvalid, "--skip-tokens must be 0..1000000000000");
-    RETURN_IF_ERROR(
-        assign(target_.skipped_numbers, console::Setting::kNumber, numbers_, "--skip-sequences"));
-    if (target_.skipped_numbers > 1'000'000'000'000)
+    if (!numbers_.empty())
+      RETURN_IF_ERROR(assign(target_.skipped_numbers.emplace(), console::Setting::kNumber, numbers_,
+                             "--skip-sequences"));
+    if (target_.skipped_numbers > backup::kSkippedNumbersMax)
       return fail(ErrorCode::kInvalid, "--skip-sequences must be 0..1000000000000");
     if (founders_.empty() && !name_.empty())
       founders_ = environment("KAHUNA_FOUNDERS").value_or("");
@@ -116,8 +118,10 @@ class Founder : public Verb {
           time_text(founded.reset_to));
     if (!founded.repeating_sequences.empty())
       console::print_error(
-          "kahuna: warning: these sequences may give out numbers again: {}. Move them ahead with "
-          "'kahuna seq alter', or write the new cluster again with --skip-sequences N\n",
+          "kahuna: warning: these sequences refuse to give numbers, since they might repeat some: "
+          "{}. "
+          "Run 'kahuna seq alter NAME --next NUMBER' for each, or write the new cluster again with "
+          "--skip-sequences N\n",
           names_of(founded.repeating_sequences, kNamesShown));
     if (!founded.exhausted_sequences.empty())
       console::print_error(
@@ -131,6 +135,7 @@ class Founder : public Verb {
       console::print("  kahuna server --name {} --listen {} --data {} --founders {}\n", name,
                      to_string(address), shell_word(target_.directory_of(name)),
                      shell_word(founders_));
+    if (!name_.empty()) console::print("the node serves once a majority of the founders runs\n");
     if (target_.founders.size() == 1)
       console::print(
           "start further nodes on empty directories; restoring again would make a separate "
@@ -162,7 +167,7 @@ class Founder : public Verb {
   }
 
   backup::Target target_;
-  std::string founders_, name_, partitions_ = "16", tokens_ = "0", numbers_ = "0";
+  std::string founders_, name_, partitions_ = "16", tokens_ = "0", numbers_;
 };
 
 class Restore final : public Founder {

@@ -39,8 +39,10 @@ Result<Outcome> work_on_files(const Settings& settings, const Job& job) {
   ASSIGN_OR_RETURN(outcome.target, confined(settings, job.target));
   backup::Source source{.path = settings.directory, .id = job.id, .access = settings.access};
   if (job.time_ms > 0) source.time_ms = job.time_ms;
-  const backup::Target target{
-      outcome.target, {{settings.name, settings.address}}, settings.partitions};
+  backup::Target target{outcome.target, {{settings.name, settings.address}}, settings.partitions};
+  if (job.skipped_numbers) target.skipped_numbers = static_cast<uint64_t>(*job.skipped_numbers);
+  if (target.skipped_numbers > backup::kSkippedNumbersMax)
+    return fail(ErrorCode::kInvalid, "skipSequences must be 0..1000000000000");
   ASSIGN_OR_RETURN(outcome.founded, backup::restore(source, target));
   return outcome;
 }

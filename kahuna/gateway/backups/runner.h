@@ -28,6 +28,7 @@ struct Job {
   std::string target = {};
   int64_t time_ms = 0;
   bool is_dry = false;
+  std::optional<int64_t> skipped_numbers = {};  // as in backup::Target
 };
 
 struct Outcome {

@@ -48,6 +48,7 @@ Result<Job> job_of_json(Action action, const http::Head& head, const std::string
   ASSIGN_OR_RETURN(const text::Reader in, text::Reader::parse(body.empty() ? "{}" : body));
   Job job{action, in.text(action == Action::kIncremental ? "parentBackupId" : "leafBackupId"),
           in.text("targetDir"), in.long_integer("targetTimeMs")};
+  if (in.has("skipSequences")) job.skipped_numbers = in.long_integer("skipSequences");
   if (!in.wrong().empty()) return fail(ErrorCode::kInvalid, in.wrong());
   if (action == Action::kChain)
     job.id = head.path.substr(kBackupsPath.size(),

@@ -57,7 +57,8 @@ void Blocks::confirmed(Waiting&& waiting, const Response& record) {
   // created.
   if (record.answer != Answer::kFound) return reserve_for(std::move(waiting));
   const auto state = partition::read_sequence(record.value);
-  if (!state || state->gapless || is_short(*state)) return reserve_for(std::move(waiting));
+  if (!state || state->gapless || state->is_unconfirmed || is_short(*state))
+    return reserve_for(std::move(waiting));
   const std::string name = waiting.request.command.key;
   Block& block = block_of(name);
   const bool changed = record.version > block.version || record.revision > block.revision;

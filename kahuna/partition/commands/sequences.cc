@@ -40,6 +40,18 @@ Revision write(Change& change, const Head& found, const SequenceState& state) {
   return change.put_copy(change.position(), found, write_sequence(state), {.type = kSequenceType});
 }
 
+std::string unconfirmed_text(std::string_view key, int64_t next) {
+  constexpr size_t kNameBytesMax = 48;
+  const std::string_view name = key.substr(kSequencePrefix.size());
+  const bool is_word =
+      name.size() <= kNameBytesMax && std::ranges::all_of(name, [](char c) {
+        return (c >= '-' && c <= ':') || c == '_' || ((c | 32) >= 'a' && (c | 32) <= 'z');
+      });
+  return "the sequence was restored, and clients may have got numbers from " +
+         std::to_string(next) + " on; choose its next number with 'kahuna seq alter " +
+         std::string(is_word ? name : "NAME") + " --next NUMBER'";
+}
+
 std::string kept_values(const SequenceValues& values, Revision created) {
   return make_body([&](auto& builder) {
     return sequences::CreateValues(builder, values.first, values.last, values.count,
@@ -99,12 +111,14 @@ std::optional<SequenceState> read_sequence(std::string_view value) {
                        .cycle = of.cycle(),
                        .gapless = of.gapless(),
                        .next = of.next(),
-                       .exhausted = of.exhausted()};
+                       .exhausted = of.exhausted(),
+                       .is_unconfirmed = of.is_unconfirmed()};
 }
 std::string write_sequence(const SequenceState& state) {
   return make_body([&](auto& builder) {
     return sequences::CreateSequence(builder, state.increment, state.min, state.max, state.cycle,
-                                     state.gapless, state.next, state.exhausted);
+                                     state.gapless, state.next, state.exhausted,
+                                     state.is_unconfirmed);
   });
 }
 std::string write_values(const SequenceValues& values) {
@@ -145,7 +159,7 @@ Result<Reply> apply_sequence_create(const CommandView& command, Change& change) 
   ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
   if (found->alive) return Reply{.outcome = Outcome::kNotSet, .revision = found->revision};
   SequenceState state = *read_sequence(command.body);
-  state.exhausted = false;
+  state.exhausted = state.is_unconfirmed = false;
   return done_with(write(change, *found, state), change);
 }
 
@@ -169,6 +183,7 @@ Result<Reply> apply_sequence_alter(const CommandView& command, Change& change) {
   state.gapless = wanted.gapless().value_or(state.gapless);
   if (wanted.next()) {
     state.next = *wanted.next();
+    state.is_unconfirmed = false;
     state.exhausted = wanted.exhausted().value_or(false);
   } else if (state.exhausted) {
     // A wider bound lets it continue after its last value.
@@ -212,6 +227,8 @@ Result<Reply> apply_sequence_next(const CommandView& command, Change& change) {
     }
   }
   SequenceState state = read_sequence(sequence.value).value_or(SequenceState());
+  if (state.is_unconfirmed && !state.exhausted)
+    return unfit(sequence, unconfirmed_text(command.key, state.next));
   const auto values = take(state, next.count, next.as_many);
   if (!values) return unfit(sequence, kSequenceExhaustedText);
   const std::string body = write_values(*values);

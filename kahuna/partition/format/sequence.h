@@ -5,7 +5,9 @@
 //   SQ1 a value is reserved once, unless the sequence cycles, is created again, or is set to
 //      continue from another value;
 //   SQ2 each reservation changes the record's version, so leaders know if their block is the
-//      latest.
+//      latest;
+//   SQ3 a restored sequence gives no value until somebody sets its next one, since the old cluster
+//      may have given out any number of them.
 #pragma once
 
 #include <cstdint>
@@ -28,6 +30,7 @@ struct SequenceState {
   bool cycle = false, gapless = false;
   int64_t next = 1;
   bool exhausted = false;
+  bool is_unconfirmed = false;  // SQ3
 };
 struct SequenceValues {
   int64_t first = 0, last = 0;

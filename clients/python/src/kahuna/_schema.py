@@ -583,6 +583,7 @@ class Sequence(Table):
     gapless: bool = False
     next: int = 0
     exhausted: bool = False
+    is_unconfirmed: bool = False
     LAYOUT = (
         ("increment", 0, "q"),
         ("min", 1, "q"),
@@ -591,6 +592,7 @@ class Sequence(Table):
         ("gapless", 4, "?"),
         ("next", 5, "q"),
         ("exhausted", 6, "?"),
+        ("is_unconfirmed", 7, "?"),
     )
 
 
@@ -683,6 +685,7 @@ class Write(Table):
     place: int = 0
     attached: int = 0
     drains: bool = False
+    import_epoch: int = 0
     LAYOUT = (
         ("key", 0, "bytes"),
         ("value", 1, "bytes"),
@@ -699,6 +702,7 @@ class Write(Table):
         ("place", 12, "Q"),
         ("attached", 13, "Q"),
         ("drains", 14, "?"),
+        ("import_epoch", 15, "Q"),
     )
 
 
