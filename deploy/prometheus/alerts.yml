@@ -42,6 +42,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} conflicts with another cluster"
           description: "Run kahuna doctor with all addresses, and stop the nodes of the wrong cluster."
+      - alert: KahunaWouldFoundAgain
+        expr: kahuna_condition{condition="would_found_again"} == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} would found a second cluster if it lost its volume"
+          description: "Restart it with the --cluster-id that kahuna doctor names."
       - alert: KahunaLoopLate
         expr: kahuna_condition{condition="loop_late"} == 1
         for: 2m

@@ -7,6 +7,7 @@
 #include <csignal>
 #include <memory>
 #include <optional>
+#include <regex>
 #include <string>
 #include <thread>
 #include <vector>
@@ -186,6 +187,14 @@ TEST_F(MembersByHand, ThoseWhoWaitAreLetInALearnerIsPromotedAndTheFounderGoes) {
   expect_said(founder.run({"members", "add", nobody, "--timeout", "0.3"}), 3,
               "no node answers at " + nobody + ": start it there with --join wait");
   expect_said(founder.run({"put", "k", "kept"}), 0, "revision");
+  const Ran refused = founder.run({"members", "add", n2.address});
+  expect_said(refused, 2, "would found a second cluster");
+  std::smatch id;
+  ASSERT_TRUE(std::regex_search(refused.err, id, std::regex("--cluster-id ([0-9]+)")));
+  founder.kill(0);
+  founder.set_flags({"--cluster-id", id[1]});
+  founder.start(0);
+  ASSERT_TRUE(founder.await_ready()) << founder.log(0);
   expect_said(founder.run({"members", "add", n2.address}), 0, kRecorded);
   ASSERT_TRUE(await_member(founder, "n2", "member", true, false))
       << founder.run({"members", "list"}).out << n2.log();

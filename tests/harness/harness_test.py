@@ -50,6 +50,7 @@ class Harness(unittest.TestCase):
     def test_a_node_joins_and_outlives_the_thread_that_started_it(self) -> None:
         with Cluster(PROGRAM, 1, protocols=["redis"], flags=SMALL) as cluster:
             cluster.run("put", "a", 1)
+            cluster.nodes[0].restart("--cluster-id", cluster.json("status")[0]["status"]["cluster"])
             with ThreadPoolExecutor() as pool:
                 node = pool.submit(cluster.add().start).result()
             cluster.await_ready()

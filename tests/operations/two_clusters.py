@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A lost volume or a repeated restore must not leave two clusters that serve."""
 
+import json
 import pathlib
 import shutil
 import subprocess
@@ -15,11 +16,15 @@ from operations.servers import PROGRAM
 class TwoClusters(unittest.TestCase):
     def begin(self, founders: int, size: int = 3) -> list[Node]:
         self.cluster = self.enterContext(Cluster(PROGRAM, founders, flags=["--partitions", 1, "--loops", 2]))
-        for _ in range(size - founders):
-            self.cluster.add().start()
-        self.await_members(size)
         self.cluster.run("put", "key", "kept", "--timeout=60")
         self.id = self.cluster.json("status")[0]["status"]["cluster"]
+        if size > founders:  # the first node ends without the id, as one that has grown under 0.5.0
+            self.cluster.nodes[0].restart("--cluster-id", self.id)
+            for _ in range(size - founders):
+                self.cluster.add().start()
+            self.await_members(size)
+            self.cluster.nodes[0].restart()
+        self.await_members(size)
         self.backup = self.cluster.directory / "backup"
         self.cluster.run("backup", self.backup, "--timeout=60")
         return self.cluster.nodes
@@ -36,18 +41,14 @@ class TwoClusters(unittest.TestCase):
             node.kill()
             shutil.rmtree(node.data)
 
-    def restore_alone(self, *nodes: Node) -> None:
+    def restore_alone(self, *nodes: Node) -> str:
+        """Returns the id of the first node's new cluster."""
         self.wipe(*nodes)
+        ids = []
         for node in nodes:
-            run(
-                PROGRAM,
-                "restore",
-                self.backup,
-                "--data",
-                node.data,
-                "--partitions=1",
-                f"--founders={node.name}={node.address()}",
-            )
+            flags = "--data", node.data, "--partitions=1", f"--founders={node.name}={node.address()}", "--json"
+            ids.append(json.loads(run(PROGRAM, "restore", self.backup, *flags).stdout)["cluster"])
+        return str(ids[0])
 
     def doctor(self, at: Node | None = None) -> str:
         return str(self.cluster.run("doctor", "cluster", at=at, check=False).stdout)
@@ -97,6 +98,31 @@ class TwoClusters(unittest.TestCase):
         self.wipe(n2)
         n2.start("--cluster-id", self.id).await_log(f"not to {self.id}")
 
+    def test_a_cluster_grows_only_once_its_first_node_has_the_id(self) -> None:
+        (n1,) = self.begin(founders=1, size=1)
+        n2 = self.cluster.add()
+        self.assert_never_serves(n2.start(), f"'n1' would found a second cluster.*--cluster-id {self.id}")
+        n1.restart("--cluster-id", self.id)
+        self.assert_has_the_key(n2.start())
+
+    def test_a_restored_node_waits_for_a_majority_of_the_founders(self) -> None:
+        n1, n2, n3 = self.begin(founders=3)
+        self.cluster.kill()
+        self.restore_alone(n1)
+        n1.start().await_log("serves once a majority of --founders runs")
+        self.assertNotIn("event=serving", n1.log())
+        self.wipe(n2, n3)
+        n2.start()
+        self.assert_has_the_key(n1)
+
+    def test_a_restored_node_never_serves_beside_its_old_cluster(self) -> None:
+        n1, n2, _ = self.begin(founders=3)
+        self.cluster.kill()
+        self.restore_alone(n1)
+        n1.start()
+        n2.start()
+        self.assert_never_serves(n1, "founder 'n2' at .* belongs to another cluster")
+
     def test_empty_founders_with_the_cluster_id_wait(self) -> None:
         n1, n2 = self.begin(founders=2, size=2)
         self.wipe(n1, n2)
@@ -105,8 +131,7 @@ class TwoClusters(unittest.TestCase):
 
     def test_separate_restores_become_one_cluster(self) -> None:
         n1, n2, n3 = self.begin(founders=3)
-        self.restore_alone(n1, n2, n3)
-        self.assert_has_the_key(n1.start())
+        self.assert_has_the_key(n1.start("--cluster-id", self.restore_alone(n1, n2, n3)))
         for node in (n2, n3):
             self.assert_never_serves(node.start(), "founder 'n1' at .* belongs to another cluster.*empty directories")
         self.assert_has_the_key(n1)
@@ -120,8 +145,7 @@ class TwoClusters(unittest.TestCase):
     def test_an_old_majority_stops_no_restored_node_and_the_doctor_names_both(self) -> None:
         n1, n2, n3 = self.begin(founders=3)
         self.cluster.kill()
-        self.restore_alone(n1)
-        self.assert_has_the_key(n1.start())
+        self.assert_has_the_key(n1.start("--cluster-id", self.restore_alone(n1)))
         for node in (n2.start(), n3.start(), n1):
             node.await_log("event=other-cluster")
         self.assert_has_the_key(n1)

@@ -130,6 +130,7 @@ std::string check_of(const std::string& condition) {
   for (const auto& [word, check] : {std::pair("disk", "disk"),
                                     {"clock", "time"},
                                     {"other_cluster", "cluster"},
+                                    {"would_found_again", "cluster"},
                                     {"quota", "quota"},
                                     {"differ", "damage"},
                                     {"tls", "security"},
@@ -174,10 +175,6 @@ void examine_node(const Json& node, const std::set<std::string>& up, Findings& f
   if (node["serving"].is_true()) findings.fail_if(false, "node", name + " serves" + path, "");
   for (const auto& condition : node::conditions_in(node))
     report_condition(name, condition, findings);
-  if (node["would_found_again"].is_true())
-    findings.warn_if(true, "cluster", name + " would found a second cluster if it lost its volume",
-                     "start it with --cluster-id " + node["cluster"].text +
-                         ", or with --join and the addresses of the other members");
   for (const Json& peer : node["peers"].items)
     if (!peer["connected"].is_true() && up.contains(peer["name"].text))
       findings.fail_if(

@@ -154,6 +154,11 @@ void add_other_conditions(const Health& health, ConditionList& list) {
             .advice = "clients may reach both clusters: stop the nodes of the wrong one, and keep "
                       "their directories (docs/guides/members.md#two-clusters)",
             .is_problem = true});
+  list.add(health.unguarded_cluster != 0,
+           {.name = "would_found_again",
+            .text = "this node would found a second cluster if it lost its volume",
+            .advice = "start it with --cluster-id " + std::to_string(health.unguarded_cluster) +
+                      ", or with --join and the addresses of the other members"});
   list.add(health.full_quotas > 0,
            {.name = "quota_full",
             .text = with_unit(health.full_quotas, "quota") + " full: writes there are refused",

@@ -48,6 +48,7 @@ struct Health {
   uint64_t held_level = 0;                                  // 0: the level is not held
   std::string refused_copies;                               // of late: names and addresses
   std::string other_cluster;                                // the latest conflict with one
+  uint64_t unguarded_cluster = 0;  // its id, if an empty directory would found another one
 };
 
 struct HealthCondition {

@@ -52,7 +52,7 @@ void Bootstrap::consider_founding() {
 }
 
 std::string Bootstrap::asked() const {
-  if (!context_.identity || context_.is_founded()) return "";
+  if (!context_.identity || context_.is_founded()) return other_clusters_.awaited();
   if (joiner_)
     return (context_.options.joins ? "" : "the cluster exists, and this node asks to join it: ") +
            joiner_->outcomes();
@@ -142,7 +142,8 @@ void Bootstrap::join_existing_cluster(const Hello& refusal) {
   for (const Founder& founder : context_.options.founders)
     if (founder.name != context_.options.name) others.push_back(founder.address);
   joiner_ = std::make_unique<Joiner>(context_.host, static_cast<Joiner::Hooks&>(*this),
-                                     std::move(others), context_.options.cluster, join_request());
+                                     std::move(others), context_.options.cluster, join_request(),
+                                     /*is_founder=*/true);
 }
 
 }  // namespace kahuna::node

@@ -2,16 +2,18 @@
 
 #include "runtime/check.h"
 #include "runtime/probe.h"
+#include "schemas/tables.h"
 
 namespace kahuna::node {
 
 Joiner::Joiner(Host& host, Hooks& hooks, std::vector<Address> addresses, ClusterId cluster,
-               std::string wish)
+               std::string wish, bool is_founder)
     : host_(host),
       hooks_(hooks),
       addresses_(std::move(addresses)),
       cluster_(cluster),
       wish_(std::move(wish)),
+      is_founder_(is_founder),
       random_(host.random("joiner")) {
   CHECK(!addresses_.empty());
   outcomes_.resize(addresses_.size());
@@ -92,7 +94,9 @@ void Joiner::on_hello(ByteView payload) {
   greeted_ = true;
   flatbuffers::FlatBufferBuilder b;
   auto key = b.CreateVector(reinterpret_cast<const uint8_t*>(wish_.data()), wish_.size());
+  const auto value = bytes_in(b, is_founder_ ? kFounderJoins : "");
   wire::RequestBuilder request(b);
+  request.add_value(value);
   request.add_id(1);
   request.add_kind(wire::RequestKind::Members);
   request.add_key(key);

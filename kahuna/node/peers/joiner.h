@@ -17,6 +17,9 @@
 
 namespace kahuna::node {
 
+// The value of the request of a node that its own --founders list.
+inline constexpr std::string_view kFounderJoins = "founder";
+
 class Joiner final : public codec::FrameConnection::Owner {
  public:
   class Hooks {
@@ -40,7 +43,7 @@ class Joiner final : public codec::FrameConnection::Owner {
 
   // `wish`: roster.h; empty: only the cluster is looked at. `cluster`: none when not known.
   Joiner(Host& host, Hooks& hooks, std::vector<Address> addresses, ClusterId cluster,
-         std::string wish);
+         std::string wish, bool is_founder = false);
 
   // What came of asking each address last, for people: "HOST:PORT: …; HOST:PORT: …".
   std::string outcomes() const;
@@ -61,6 +64,7 @@ class Joiner final : public codec::FrameConnection::Owner {
   const std::vector<Address> addresses_;
   const ClusterId cluster_;
   const std::string wish_;
+  const bool is_founder_;
   RandomStream random_;
   OperationIds ids_{host_, "joiner"};
   size_t next_ = 0;                    // of addresses_

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/node/peers/hello_probe.h"
+#include "kahuna/node/peers/joiner.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -13,7 +14,8 @@ MemberUpdates::MemberUpdates(const PeerContext& context, const Parts& parts)
       membership_(parts.membership),
       dialers_(parts.dialers),
       addresses_(parts.addresses),
-      removals_(parts.removals) {
+      removals_(parts.removals),
+      other_clusters_(parts.other_clusters) {
   context.service.handlers().add(kMembersRequest,
                                  {.name = "members",
                                   .permission = partition::Permission::kMembers,
@@ -55,6 +57,10 @@ void MemberUpdates::serve_command(Call&& call) {
   if (text.starts_with(kLevelWord))
     return context_.service.write_meta(
         call, context_.registry.change_hold(text.substr(kLevelWord.size())));
+  if (Result<> safe =
+          other_clusters_.check_growth(text, call.request.command.value == kFounderJoins);
+      !safe)
+    return call.done({.error = std::move(safe.error())});
   if (!text.starts_with(kIdentifyWord))
     return context_.service.write_meta(call, membership_.command(text));
   probes_.spawn("identify", [this, address = text.substr(kIdentifyWord.size()),

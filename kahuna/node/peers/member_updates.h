@@ -4,6 +4,7 @@
 #include <string>
 
 #include "kahuna/node/peers/address_updates.h"
+#include "kahuna/node/peers/other_clusters.h"
 #include "kahuna/node/peers/removals.h"
 
 namespace kahuna::node {
@@ -16,6 +17,7 @@ class MemberUpdates final : public Membership::Hooks, public Registry::Hooks {
     Dialers& dialers;
     AddressUpdates& addresses;
     Removals& removals;
+    const OtherClusters& other_clusters;
   };
 
   // All outlive it. It adds the handler of kMembersRequest.
@@ -50,6 +52,7 @@ class MemberUpdates final : public Membership::Hooks, public Registry::Hooks {
   Dialers& dialers_;
   AddressUpdates& addresses_;
   Removals& removals_;
+  const OtherClusters& other_clusters_;
   SemanticLevel level_ = kFirstSemanticLevel;
   Fibers probes_{*context_.host.clock, *context_.host.scheduler};
 };

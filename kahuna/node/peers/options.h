@@ -25,6 +25,8 @@ struct PeerOptions : ConnectionOptions {
   std::vector<Address> join;
   // The only cluster that this node may belong to (other_clusters.h). None: any.
   ClusterId cluster;
+  // The cluster takes no second voter while these options would found another one (OTH6).
+  bool guards_growth = false;
   size_t partitions = 16;  // user partitions of a cluster that this node helps to found
   size_t replicas = 0;     // ... and replicas of each; 0: one on every node
   // The simulator clears it where most clocks may be wrong (partition/format/downtime.h).

@@ -44,6 +44,20 @@ bool OtherClusters::would_found_again() const {
   return founds_alone() && !options_.cluster && member_count() > 1;
 }
 
+Result<> OtherClusters::check_growth(std::string_view command, bool is_founder) const {
+  if (!options_.guards_growth || !founds_alone() || options_.cluster || is_founder) return {};
+  const auto voters_of = [](const Roster& roster) {
+    return std::ranges::count(roster.members, MemberState::kVoter, &RosterMember::state);
+  };
+  const auto next = fulfil(hooks_.roster(), command).value_or(std::nullopt);
+  if (!next || voters_of(hooks_.roster()) != 1 || voters_of(*next) < 2) return {};
+  return fail(ErrorCode::kInvalid,
+              "node '" + options_.name +
+                  "' would found a second cluster if it lost its volume; restart it with "
+                  "--cluster-id " +
+                  id_text(own()) + ", and then add this node again" + kTwoClustersPage);
+}
+
 // --- starting ---
 
 Result<> OtherClusters::check_directory(Suspend s) {
@@ -100,13 +114,24 @@ Result<> OtherClusters::await_empty_founders(Suspend s) {
 }
 
 Result<> OtherClusters::check_founders(Suspend s) {
+  constexpr Duration kPause = Duration::millis(250);
   if (!asks_founders()) return {};
-  for (const Hello& hello : ask_founders(s)) {
-    if (!is_foreign(hello)) continue;
-    SOMETIMES(founder_is_of_another_cluster);
-    RETURN_IF_ERROR(create_marker(s, *host_.disk, kSeparateMarker));
-    return fail(separate_founders("founder " + conflict_text(hello)));
+  for (;; s.sleep_until(host_.clock->now() + kPause)) {
+    const std::vector<Hello> answers = ask_founders(s);
+    for (const Hello& hello : answers) {
+      if (!is_foreign(hello)) continue;
+      SOMETIMES(founder_is_of_another_cluster);
+      RETURN_IF_ERROR(create_marker(s, *host_.disk, kSeparateMarker));
+      return fail(separate_founders("founder " + conflict_text(hello)));
+    }
+    const bool has_had_members = hooks_.roster().members.size() > 1;
+    if (has_had_members || 2 * (answers.size() + 1) > options_.founders.size()) break;
+    awaited_ =
+        "this node is the only member of its cluster, and serves once a majority of "
+        "--founders runs; to serve alone, start it with --cluster-id " +
+        id_text(own());
   }
+  awaited_.clear();
   return {};
 }
 

@@ -7,9 +7,12 @@
 //   OTH2 a node stops if it has founded alone, was not restored, has never admitted a member, and
 //        another cluster lists its name and address;
 //   OTH3 a cluster's only member serves only if no other founder answers for another cluster. Its
-//        port opens first, so of two such nodes at least one sees the other;
+//        port opens first, so of two such nodes at least one sees the other. Until it has admitted a
+//        member, a majority of the founders must answer, since the old cluster may only be down;
 //   OTH4 both refusals mark the directory, so a restart does not serve while the others are down;
-//   OTH5 any other conflict raises a condition.
+//   OTH5 any other conflict raises a condition;
+//   OTH6 a cluster takes no second voter while its first node would found another cluster on an
+//        empty directory. That node could otherwise grant a held lock while the others are down.
 #pragma once
 
 #include <memory>
@@ -65,6 +68,11 @@ class OtherClusters {
   std::string conflict() const;
   // The cluster has grown, and these settings would found another one on an empty directory.
   bool would_found_again() const;
+  // OTH6, for a command of roster.h. `is_founder`: the joining node has several founders, so the
+  // first node gets that list too.
+  Result<> check_growth(std::string_view command, bool is_founder) const;
+  // What check_founders() waits for. Empty: nothing.
+  const std::string& awaited() const { return awaited_; }
 
  private:
   size_t member_count() const;
@@ -85,7 +93,7 @@ class OtherClusters {
   const std::unique_ptr<Identity>& identity_;
   Meta& meta_;
   bool has_begun_ = false, is_stopping_ = false;
-  std::string conflict_;
+  std::string conflict_, awaited_;
   Time conflict_until_;
   std::optional<std::pair<ClusterId, Error>> join_mismatch_;
   Timer timer_{*host_.clock};

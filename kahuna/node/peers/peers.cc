@@ -142,6 +142,7 @@ void Peers::describe(Health& health) const {
   health.address = to_string(members_.advertised());
   health.held_level = context_.shards.started() && registry_.is_held() ? level().value() : 0;
   health.other_cluster = other_clusters_.conflict();
+  if (would_found_again()) health.unguarded_cluster = other_clusters_.own().value();
   health.refused_copies = copies_.refused();
 }
 

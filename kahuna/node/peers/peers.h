@@ -79,7 +79,8 @@ class Peers final : public Forwarder, private Arrivals::Hooks, private SignsOfLi
   AddressUpdates addresses_{context_, members_, whereabouts_, dialers_};
   PeerHealth health_{context_, members_, dialers_};
   Removals removals_{context_, members_, dialers_};
-  MemberUpdates updates_{context_, {members_, membership_, dialers_, addresses_, removals_}};
+  MemberUpdates updates_{context_,
+                         {members_, membership_, dialers_, addresses_, removals_, other_clusters_}};
   Registry registry_;
   Membership membership_;
   OtherClusters other_clusters_;
