@@ -218,6 +218,9 @@ Result<std::unique_ptr<Listener>> Sockets::listen(
   for (const SocketAddress& candidate : candidates) {
     const int number = open_listener(candidate, acceptor->fd);
     if (number == 0) break;
+    // "::" means all addresses, also on a kernel without IPv6.
+    if (number == EAFNOSUPPORT && address.host == "::")
+      return listen({"0.0.0.0", address.port}, std::move(on_accept));
     // Of a name, an address that this machine does not have, or not now, leaves the others.
     const bool is_elsewhere = number == EADDRNOTAVAIL || number == EAFNOSUPPORT;
     if (!is_elsewhere || &candidate == &candidates.back())

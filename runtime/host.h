@@ -163,6 +163,7 @@ class Stream {
   virtual Address peer() const = 0;
   // The peer's certificate, from its first bytes on.
   virtual Certified certified() const { return {}; }
+  virtual bool is_encrypted() const { return false; }
   // From now on the end of the peer's data leaves the stream open for writing. `on_end` runs once,
   // after the last on_data, and may destroy the stream. A peer that has closed both directions
   // looks the same, until it answers a write with a reset.

@@ -12,6 +12,8 @@ namespace {
 
 using What = AdminCommand::What;
 
+constexpr int64_t kTokenMsMax = int64_t{100} * 365 * 86'400'000;
+
 Result<> require(bool holds, std::string otherwise) {
   if (holds) return {};
   return fail(ErrorCode::kInvalid, std::move(otherwise));
@@ -47,8 +49,14 @@ Result<> change_user(Users& all, const AdminCommand& command) {
       return require(user.roles.erase(command.item) > 0,
                      subject + " has no role " + shown(command.item));
     case What::kDeleteToken:
+      user.token_expiries.erase(command.item);
       return require(user.tokens.erase(command.item) > 0,
                      subject + " has no token " + shown(command.item));
+    case What::kAddExpiringToken:
+      RETURN_IF_ERROR(require(command.ttl_ms > 0 && command.ttl_ms <= kTokenMsMax,
+                              "a token lives for 1 ms to 100 years, or for ever"));
+      user.token_expiries[command.item] = command.now_ms + command.ttl_ms;
+      [[fallthrough]];
     case What::kAddToken:
       RETURN_IF_ERROR(require_name(command.item));
       RETURN_IF_ERROR(
@@ -112,13 +120,14 @@ std::string encode(const AdminCommand& command) {
                secret = builder.CreateString(command.secret);
     return users::CreateAdminCommand(builder, static_cast<uint8_t>(command.what), name, item,
                                      secret, static_cast<uint8_t>(command.right),
-                                     command.revision.value(), command.is_draft);
+                                     command.revision.value(), command.is_draft, command.ttl_ms,
+                                     command.now_ms);
   });
 }
 
 Result<AdminCommand> decode_admin_command(std::string_view bytes) {
   const auto body = Body<users::AdminCommand>::read(bytes);
-  if (!body || What((*body)->what()) > What::kDropOldPassword ||
+  if (!body || What((*body)->what()) > What::kAddExpiringToken ||
       Right((*body)->right()) > Right::kAdmin)
     return fail(ErrorCode::kInvalid, "the request's body is malformed");
   const users::AdminCommand& sent = **body;
@@ -128,7 +137,9 @@ Result<AdminCommand> decode_admin_command(std::string_view bytes) {
                       .secret = flatbuffers::GetString(sent.secret()),
                       .right = Right(sent.right()),
                       .revision = Revision(sent.revision()),
-                      .is_draft = sent.is_draft()};
+                      .is_draft = sent.is_draft(),
+                      .ttl_ms = sent.ttl_ms(),
+                      .now_ms = sent.now_ms()};
 }
 
 std::string describe(const AdminCommand& command) {
@@ -139,6 +150,7 @@ std::string describe(const AdminCommand& command) {
     case What::kSetPassword: return "user password " + name;
     case What::kGrantRole: return "user grant " + name + item;
     case What::kRevokeRole: return "user revoke " + name + item;
+    case What::kAddExpiringToken:
     case What::kAddToken: return "user add-token " + name + item;
     case What::kDeleteToken: return "user delete-token " + name + item;
     case What::kAddRole: return "role add " + name;

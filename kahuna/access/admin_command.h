@@ -27,7 +27,8 @@ struct AdminCommand {
     kCompare = 12,      // between nodes, about `revision` (kahuna/node/auth/directory.h)
     kEnforce = 13,      // ends the draft (users.h, UR4)
     kAddPassword = 14,  // as kSetPassword, but the present password stays valid too
-    kDropOldPassword = 15
+    kDropOldPassword = 15,
+    kAddExpiringToken = 16  // as kAddToken, with `ttl_ms`. An older node refuses it
   };
   What what = What::kList;
   std::string name;  // of the user or role
@@ -35,6 +36,8 @@ struct AdminCommand {
   Right right = Right::kNone;
   Revision revision;
   bool is_draft = false;  // the node that took the command enforces no users
+  int64_t ttl_ms = 0;
+  int64_t now_ms = 0;  // since 1970, by that node
 
   // Older nodes would misread the resulting record.
   bool needs_overlap_level() const { return is_draft || what > What::kCompare; }

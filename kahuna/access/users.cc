@@ -21,7 +21,8 @@ Offset<users::User> put_user(FlatBufferBuilder& builder, const std::string& name
   std::vector<Offset<users::Token>> tokens;
   for (const auto& [label, digest] : user.tokens) {
     const auto its_label = builder.CreateString(label);
-    tokens.push_back(users::CreateToken(builder, its_label, builder.CreateString(digest)));
+    tokens.push_back(users::CreateToken(builder, its_label, builder.CreateString(digest),
+                                        user.expiry_of(label)));
   }
   const auto its_name = builder.CreateString(name), hash = builder.CreateString(user.password_hash);
   const auto roles =
@@ -87,8 +88,11 @@ std::optional<Users> decode_users(std::string_view bytes) {
     User& user = found.users[GetString(stored->name())];
     user.password_hash = GetString(stored->password_hash());
     for (const flatbuffers::String* role : all(stored->roles())) user.roles.insert(role->str());
-    for (const users::Token* token : all(stored->tokens()))
-      user.tokens[GetString(token->label())] = GetString(token->digest());
+    for (const users::Token* token : all(stored->tokens())) {
+      const std::string label = GetString(token->label());
+      user.tokens[label] = GetString(token->digest());
+      if (token->expires_ms() != 0) user.token_expiries[label] = token->expires_ms();
+    }
   }
   for (const users::Role* stored : all((*record)->roles())) {
     Grants& grants = found.roles[GetString(stored->name())];

@@ -38,7 +38,14 @@ Right right_on(const Grants& grants, std::string_view name);
 struct User {
   std::string password_hash;  // empty: none; it may be a pair (secrets.h)
   std::set<std::string> roles;
-  std::map<std::string, std::string> tokens;  // digests by label
+  std::map<std::string, std::string> tokens;           // digests by label
+  std::map<std::string, int64_t> token_expiries = {};  // by label, in milliseconds since 1970
+
+  // 0: never.
+  int64_t expiry_of(const std::string& label) const {
+    const auto found = token_expiries.find(label);
+    return found == token_expiries.end() ? 0 : found->second;
+  }
   friend bool operator==(const User&, const User&) = default;
 };
 

@@ -7,6 +7,7 @@
 #include <climits>
 
 #include "kahuna/access/secrets.h"
+#include "kahuna/cli/arguments/settings.h"
 #include "kahuna/cli/output/expiry_text.h"
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/text/typed.h"
@@ -38,6 +39,36 @@ std::string plain_http_refusal() {
 }
 
 }  // namespace
+
+Result<> check_closed(const cli::ServerOptions& options) {
+  const cli::ServerSecurity& settings = options.security;
+  if (settings.is_insecure || !settings.root_password_file.empty()) return {};
+  struct Listener {
+    const char* flag;
+    std::optional<Address> address;
+    const cli::TlsFiles& files;
+  };
+  for (const auto& [flag, address, files] :
+       {Listener{"--listen", options.listen, settings.native},
+        {"--http", options.http, settings.http},
+        {"--redis", options.redis, settings.redis},
+        {"--redis-sentinel", options.redis_sentinel, settings.redis},
+        {"--etcd", options.etcd.listen, settings.etcd}}) {
+    const bool needs_certificate =
+        settings.client_cert_auth && !files.certificate.empty() && !settings.is_tls_optional;
+    // A name without an address opens no port, and its own error says more.
+    if (!address || needs_certificate || !net::resolve_blocking(*address, false) ||
+        is_on_loopback(*address))
+      continue;
+    return fail(
+        ErrorCode::kInvalid,
+        std::string(flag) + " " + to_string(*address) +
+            " would let other machines read and write all keys without credentials. Turn "
+            "users on with --root-password-file (docs/guides/security.md). Or keep the port "
+            "open, as up to 0.5.0: set KAHUNA_INSECURE=1, or add --insecure");
+  }
+  return {};
+}
 
 Protection::Protection(Host& host, const cli::ServerOptions& options, cli::Log& log,
                        ServerOutput& output)
@@ -81,7 +112,8 @@ node::Security Protection::of_node() {
           .root_password_hash = root_password_hash_,
           .on_audit = [this](const node::AuditLine& line) { audit(line); },
           .plain = settings.is_tls_optional ? std::make_shared<tls::PlainPolicy>() : nullptr,
-          .is_cert_shared = settings.is_cert_shared};
+          .is_cert_shared = settings.is_cert_shared,
+          .audited_prefixes = cli::parts_of(settings.audit_prefixes)};
 }
 
 gateway::http::AccessPolicy Protection::policy_of(const Port& port) const {

@@ -15,6 +15,9 @@
 
 namespace kahuna {
 
+// Refuses a port that other machines could use without credentials, unless --insecure allows it.
+Result<> check_closed(const cli::ServerOptions& options);
+
 class Protection {
  public:
   static constexpr Duration kLookInterval = Duration::seconds(1);

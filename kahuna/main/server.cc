@@ -101,6 +101,7 @@ node::OpenFrontend etcd_front(const cli::ServerOptions& options,
   if (etcd.scheme.empty()) {
     etcd.scheme = options.security.etcd.certificate.empty() ? "http" : "https";
     etcd.advertise.host = etcd.listen.host;
+    etcd.is_tls_optional = options.security.is_tls_optional;
   }
   return gateway::etcd::open_etcd(std::move(etcd));
 }
@@ -156,6 +157,7 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   result.joins = options.joins;
   result.join = options.join;
   result.cluster = ClusterId(options.cluster_id);
+  result.guards_growth = true;
   result.partitions = options.partitions;
   result.replicas = options.replicas;
   result.zone = options.zone;
@@ -546,6 +548,10 @@ int run_server(const cli::ServerOptions& given) {
   const uint64_t files_max = net::raise_descriptor_limit();
   const size_t peers = given.joins ? std::max<size_t>(given.join.size(), 2) : given.founders.size() - 1;
   const cli::ServerOptions options = fitted_to_machine(given);
+  if (const Result<> closed = check_closed(options); !closed || options.checks_only) {
+    if (!closed) std::fprintf(stderr, "kahuna: %s\n", closed.error().text.c_str());
+    return closed ? cli::kSuccess : cli::kUsage;
+  }
   const Result<Descriptors> descriptors = share_descriptors(files_max, options.loops, peers);
   const Result<cli::Advertised> advertised = cli::choose_address(options, this_machine());
   if (!descriptors || !advertised) {

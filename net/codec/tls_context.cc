@@ -63,6 +63,8 @@ Result<> trust(SSL_CTX* context, const std::string& authorities) {
     if (X509_STORE_add_cert(SSL_CTX_get_cert_store(context), each.get()) != 1 ||
         SSL_CTX_add_client_CA(context, each.get()) != 1)
       return unusable("the CA's certificate cannot be used");
+  // Each listed CA is an anchor, also an intermediate without its root, as cert-manager writes it.
+  X509_STORE_set_flags(SSL_CTX_get_cert_store(context), X509_V_FLAG_PARTIAL_CHAIN);
   SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nullptr);
   return {};
 }

@@ -42,6 +42,7 @@ class OptionalStream final : public Stream, private StreamHandler {
   void resume_reading() override { is_paused_ = false, inner_->resume_reading(); }
   Address peer() const override { return inner_->peer(); }
   Certified certified() const override { return inner_->certified(); }
+  bool is_encrypted() const override { return inner_->is_encrypted(); }
   void allow_half_close(Callback<void()> on_end) override {
     on_input_end_ = std::move(on_end);
     pass_half_close();

@@ -118,6 +118,7 @@ class SecuredStream final : public Stream, private StreamHandler {
   size_t unsent_bytes() const override { return unsent_.size() + plain_->unsent_bytes(); }
   Address peer() const override { return plain_->peer(); }
   Certified certified() const override { return certified_; }
+  bool is_encrypted() const override { return true; }
   bool has_peer_certificate() const { return SSL_get0_peer_certificate(ssl_.get()) != nullptr; }
   // The peer's data ends with its close_notify, or with the end of the plain stream.
   void allow_half_close(Callback<void()> on_end) override {

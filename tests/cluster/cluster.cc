@@ -71,6 +71,8 @@ std::vector<std::string> Cluster::server_words(size_t node) const {
 }
 
 void Cluster::start(size_t node) {
+  // Nodes in network namespaces listen beyond loopback. Earlier releases would refuse the flag.
+  ::setenv("KAHUNA_INSECURE", "1", /*overwrite=*/0);
   nodes_[node].process = std::make_unique<Process>(server_words(node), nodes_[node].log,
                                                    network_.namespace_of(node), 0, binary_);
 }

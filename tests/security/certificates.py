@@ -11,9 +11,9 @@ import time
 import unittest
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from harness import until
+from harness import run, until
 from harness.resp import Client
-from security.secured import PASSWORD, Secured, certificate_of, issue, read, write
+from security.secured import PASSWORD, PROGRAM, Secured, certificate_of, issue, read, write
 
 
 class Certificates(Secured):
@@ -53,9 +53,37 @@ class Certificates(Secured):
 
     def test_an_open_port_is_named_in_the_log(self):
         # No machine has this address (RFC 5737), so the server warns and then fails to listen.
-        self.separate_node("open").start("--http", "192.0.2.1:8081").wait()
+        node = self.separate_node("open")
+        self.assertEqual(node.start("--http", "192.0.2.1:8081").wait(), 2)
+        self.assertRegex(node.log(), "--http 192.0.2.1:8081 would let .*--root-password-file.*KAHUNA_INSECURE=1")
+        node.start("--http", "192.0.2.1:8081", "--insecure").wait()
         self.assertRegex(read("open.log"), "event=unprotected port=http .*without TLS and without users")
         self.assertNotIn("port=native", read("open.log"))
+
+    def test_users_or_required_certificates_close_a_port(self):
+        tls = "--tls-cert n1.pem --tls-key n1.key --tls-ca ca.pem"
+        for flags, status in [
+            ("--redis 0.0.0.0:6379", 2),
+            ("--etcd [::]:2379", 2),
+            ("--redis 127.0.0.1:6379 --redis-sentinel 0.0.0.0:26379", 2),
+            (f"--redis 0.0.0.0:6379 {tls}", 2),
+            (f"--redis 0.0.0.0:6379 {tls} --client-cert-auth --without-tls redis", 2),
+            (f"--redis 0.0.0.0:6379 {tls} --client-cert-auth", 0),
+            ("--redis 0.0.0.0:6379 --root-password-file password", 0),
+            ("--redis 0.0.0.0:6379 --insecure", 0),
+            ("--redis localhost:6379", 0),
+        ]:
+            done = run(PROGRAM, "server", "--data", "unused", "--check", *flags.split(), check=False)
+            self.assertEqual(done.returncode, status, (flags, done.stderr))
+
+    def test_an_intermediate_ca_is_an_anchor(self):
+        new = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -days 30 -subj /CN=team"
+        run(*f"{new} -CA ca.pem -CAkey ca.key -keyout team.key -out team.pem".split())
+        issue("member", "/OU=kahuna-node/CN=member", ca="team")
+        node = self.separate_node("member").start("--tls-ca", "team.pem", *certificate_of("member"))
+        node.await_log("event=serving")
+        run(PROGRAM, "put", "a", 1, "--tls-ca", "team.pem", "--timeout=60", "--endpoints", node.address())
+        self.assertNotIn("tls-unfit", node.log())
 
     def test_each_port_has_its_own_settings(self):
         issue("lone", "/OU=kahuna-node/CN=lone")

@@ -5,6 +5,7 @@ import base64
 import contextlib
 import json
 import pathlib
+import re
 import select
 import shlex
 import socket
@@ -12,9 +13,9 @@ import sys
 import unittest
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from harness import until
+from harness import run, until
 from harness.resp import recorded
-from security.secured import PASSWORD, Secured, basic, context, issue, read, write
+from security.secured import PASSWORD, PROGRAM, Secured, basic, context, issue, read, write
 
 REFUSED = 6  # exit status
 # For each right: a user that has it, and a user that just misses it.
@@ -452,6 +453,53 @@ class Rights(Secured):
         self.assertIn("-NOAUTH", client.record("GET", "app/a"))
         for secret in token, "first", "second":
             self.assertNotIn(secret, read("audit").replace("last second", ""))
+
+    def test_a_token_expires_also_on_an_open_connection(self):
+        self.add_user("brief", "read", "app/")
+        token = self.root("user", "add-token", "brief", "short", "--ttl", "5s").strip()
+        lasting = self.root("user", "add-token", "brief", "long", "--ttl", "90d").strip()
+        client = self.redis()
+        self.assertIn("+OK", client.record("AUTH", token))
+        self.assertIn("short (until 20", self.root("user", "list"))
+        until("the token has expired", lambda: "token has expired" in client.record("GET", "app/a"))
+        for secret, status in (token, 401), (lasting, 200):
+            self.assertEqual(self.open(None, "GET", "/metrics", None, {"authorization": f"Bearer {secret}"}).status, status)
+
+    def test_acts_on_the_data_of_others_are_audited(self):
+        self.root("lock", "app/taken", "--ttl", "5m")
+        self.root("seq", "create", "app/doomed")
+        lease = self.root("lease", "grant", "5m").strip()
+        for action, words in [
+            ("lock-broken", "unlock app/taken --force"),
+            ("sequence-altered", "seq alter app/doomed --next 5"),
+            ("sequence-deleted", "seq delete app/doomed"),
+            ("lease-revoked", f"lease revoke {lease}"),
+            ("export", "export app/none/"),
+            ("prefix-deleted", "delete --prefix app/none/"),
+        ]:
+            with self.subTest(words), self.audited(f"action={action} user=keeper"):
+                self.kahuna("keeper", *words.split())
+        with self.audited("action=connection-closed user=root"):
+            self.redis("root").record("CLIENT", "KILL", "ID", "999999999")
+
+    def test_a_prefix_is_audited_on_request(self):
+        node = self.separate_node("audited")
+        node.start("--root-password-file", "password", "--audit-prefix", "pay/,hr/").await_log("event=serving")
+        signed_in = "--user", "root", "--password-file", "password", "--timeout=60", "--endpoints", node.address()
+        for words in "put open/a 1", "put pay/ada 1", "get pay/ada", "list h":
+            run(PROGRAM, *words.split(), *signed_in, check=False)
+        for line in "action=write user=root.*key 'pay/ada'", "action=read .*key 'pay/ada'", "action=read .*begin with 'h'":
+            node.until(line, lambda line=line: re.search(line, node.log()))
+        self.assertNotIn("open/a", node.log())
+
+    def test_a_new_keyspace_has_no_grants_of_a_deleted_one(self):
+        self.root("role", "add", "tenant")
+        for name in "gone", "gone2":
+            self.root("keyspace", "create", name)
+            self.root("role", "grant", "tenant", "write", "", "--keyspace", name)
+        self.root("keyspace", "delete", "gone")
+        roles = json.loads(self.root("role", "list", "--json"))["roles"]
+        self.assertIn({"name": "tenant", "grants": [{"right": "write", "prefix": "", "keyspace": "gone2"}]}, roles)
 
     def test_wrong_credentials_never_fall_back(self):
         self.assertEqual(self.open(None, "GET", "/metrics", None, basic("root", PASSWORD)).status, 200)

@@ -191,6 +191,8 @@ Result<ServerSecurity> check_server_security(ServerSecurity settings, bool is_al
     return fail(ErrorCode::kInvalid,
                 "--client-cert-auth needs --tls-cert, --tls-key and --tls-ca, whose CAs sign the "
                 "certificates of clients");
+  if (!settings.audit_prefixes.empty() && settings.root_password_file.empty())
+    return fail(ErrorCode::kInvalid, "--audit-prefix needs users; add --root-password-file");
   RETURN_IF_ERROR(check_transitions(settings));
   RETURN_IF_ERROR(read_allowed_lists(settings));
   for (TlsFiles* port : {&settings.http, &settings.redis, &settings.etcd}) {

@@ -43,6 +43,8 @@ struct ServerSecurity {
   std::string without_tls;  // ports, with commas
   std::string root_password_file, other_root_password_file, audit_log;
   bool client_cert_auth = false, is_tls_optional = false, is_cert_shared = false;
+  bool is_insecure = false;
+  std::string audit_prefixes;        // with commas
   std::string cors, host_whitelist;  // with commas
   // Returns those two lists, after check_server_security(). Origins are spelled as browsers send them.
   std::vector<std::string> origins, hosts;

@@ -1,6 +1,7 @@
 // Blocking calls to a cluster for verbs, and error reports for verbs that also use files.
 #pragma once
 
+#include "kahuna/cli/calls/announcement.h"
 #include "kahuna/cli/calls/calls.h"
 #include "kahuna/cli/output/text.h"
 #include "runtime/fiber.h"
@@ -43,9 +44,7 @@ Result<std::vector<T>> ask_each(World& world, size_t count, Start start) {
 // An older server knows no such request, and the command goes on without its line.
 inline void announce_to_audit_log(World& world, client::Client& client,
                                   const std::string& command) {
-  constexpr size_t kAnnouncedBytesMax = 256;
-  const client::Request request{.kind = static_cast<uint8_t>(wire::RequestKind::Audit),
-                                .key = command.substr(0, kAnnouncedBytesMax)};
+  const client::Request request = audit_announcement(command);
   (void)ask<client::Reply>(world, client, [&](auto& its, auto done) { its.ask(request, done); });
 }
 

@@ -9,6 +9,7 @@
 #include "kahuna/cli/data/direct.h"
 #include "kahuna/cli/data/keyspaces.h"
 #include "kahuna/cli/data/verbs.h"
+#include "kahuna/client/users.h"
 #include "kahuna/console/output.h"
 
 namespace kahuna::cli {
@@ -59,6 +60,7 @@ class KeyspaceVerb final : public Verb {
   int run(World& world, const ConnectOptions& connect) override {
     KeyspaceClient client(world, connect);
     Result<> done = read_directory(client);
+    if (done && what_ == "delete") done = revoke_grants(world, connect);
     if (done) done = what_ == "list" ? list(client, connect.json) : change(client);
     if (!done) return failed_with_files(done.error(), connect);
     if (connect.json && what_ != "list") print_json(Object().truth("done", true));
@@ -76,6 +78,19 @@ class KeyspaceVerb final : public Verb {
           return Result<>();
         });
     return read || read.error().code == ErrorCode::kNotFound ? Result<>() : read;
+  }
+
+  // They go first, so that a new keyspace of this name never has them.
+  Result<> revoke_grants(World& world, const ConnectOptions& connect) const {
+    const auto client = make_client(world, connect);
+    ASSIGN_OR_RETURN(const auto all, ask<access::Users>(world, *client, client::list_users));
+    for (const auto& [role, grants] : all.roles)
+      for (const auto& [prefix, right] : grants)
+        if (keyspace::split_grant(prefix).first == name_)
+          RETURN_IF_ERROR(ask<void>(
+              world, *client, client::change_users,
+              access::AdminCommand{access::AdminCommand::What::kRevokeRight, role, prefix}));
+    return {};
   }
 
   // The port or the user of a keyspace, or an empty text.

@@ -221,7 +221,7 @@ class LocalCluster {
                                       "--io",
                                       options_.io};
     if (options_.host != child.address.host)
-      words.insert(words.end(), {"--advertise", to_string(child.address)});
+      words.insert(words.end(), {"--advertise", to_string(child.address), "--insecure"});
     if (!std::getenv("KAHUNA_MEMORY_MIB"))
       words.insert(words.end(), {"--memory-mib", std::to_string(memory_mib_of_a_node())});
     if (child.http) words.insert(words.end(), {"--http", bound(*child.http)});

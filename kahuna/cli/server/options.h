@@ -66,6 +66,7 @@ struct ServerOptions {
   size_t scrub_bytes_per_second = size_t{16} << 20;
   Duration scrub_interval = Duration::seconds(86'400);  // zero: never by itself
   bool holds_level = false;
+  bool checks_only = false;                      // the settings; the node does not start
   Duration slow_request = Duration::seconds(1);  // the log names those that take longer; zero: none
   Duration retention = Duration::seconds(600);
   uint32_t revisions = 16;

@@ -54,6 +54,7 @@ void ServerVerb::declare(Syntax& syntax) {
   syntax.choice("--io", options_.io, {"uring", "epoll"}, "the I/O backend");
   syntax.choice("--log-level", options_.log_level, {"error", "warn", "info"},
                 "for the log on stderr");
+  syntax.option("--check", options_.checks_only, "check these settings, and start no node");
   for (Parameter& each : syntax.parameters) each.has_variable = true;
 }
 
@@ -218,6 +219,11 @@ void ServerVerb::declare_security(Syntax& syntax) {
   file("--other-root-password-file", given.other_root_password_file,
        "file with a second password of root, while clients change over");
   file("--audit-log", given.audit_log, "file to which the audit log is appended (none: stderr)");
+  syntax.option("--audit-prefix", given.audit_prefixes,
+                "PREFIX,… whose reads and writes the audit log records (none: no such lines)",
+                Takes::kTextOrNone);
+  syntax.option("--insecure", given.is_insecure,
+                "start although other machines can use a port without credentials");
 }
 
 Result<> ServerVerb::check() {

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "kahuna/cli/calls/announcement.h"
 #include "kahuna/cli/calls/json_listing.h"
 #include "kahuna/cli/calls/times.h"
 #include "kahuna/cli/output/text.h"
@@ -306,7 +307,10 @@ class DeleteVerb final : public Verb {
  private:
   int run_many(World& world, const ConnectOptions& connect) const {
     if (prefix_) {
-      const auto removed = ask<uint64_t>(world, connect, client::remove_all, key_);
+      const auto removed = ask<uint64_t>(world, connect, [this](client::Client& its, auto done) {
+        its.ask(audit_announcement("delete --prefix " + key_), [](const auto&) {});
+        client::remove_all(its, key_, std::move(done));
+      });
       if (!removed) return failed(removed.error(), connect);
       if (connect.json)
         print_json(Object().number("deleted", *removed));

@@ -10,9 +10,11 @@
 #include "kahuna/access/secrets.h"
 #include "kahuna/cli/arguments/settings.h"
 #include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/calls/times.h"
 #include "kahuna/cli/data/keyspaces.h"
 #include "kahuna/cli/output/text.h"
 #include "kahuna/cli/verbs/verbs.h"
+#include "kahuna/client/keys.h"
 #include "kahuna/console/output.h"
 #include "kahuna/text/typed.h"
 
@@ -97,6 +99,7 @@ class UserVerb final : public AdminVerb {
                   "add, password: the user presents a token or certificate only");
     syntax.option("--keep-old", keeps_old_,
                   "password: the present one stays valid too, until drop-old-password");
+    syntax.option("--ttl", ttl_, "add-token: the token expires after this time, such as 90d");
     syntax.option("--new-password-file", password_file_,
                   "add, password: the file with the password; '-' is stdin", Takes::kPathOrStream);
   }
@@ -128,6 +131,12 @@ class UserVerb final : public AdminVerb {
       token_ = access::make_token();
       command.secret = access::digest_of_token(token_);
     }
+    if (!ttl_.empty()) {
+      if (token_.empty()) return fail(ErrorCode::kInvalid, "--ttl goes with 'user add-token'");
+      ASSIGN_OR_RETURN(const Duration ttl, read_duration("--ttl", ttl_));
+      command.what = What::kAddExpiringToken;
+      command.ttl_ms = ttl.millis();
+    }
     if (!sets_password || no_password_) return {};
     ASSIGN_OR_RETURN(const std::string password, read_secret(password_file_, "New password"));
     if (!names_file && isatty(STDIN_FILENO) != 0 &&
@@ -145,13 +154,24 @@ class UserVerb final : public AdminVerb {
     for (const auto& [user_name, user] : all.users) {
       const auto tokens = std::views::keys(user.tokens);
       const bool has_two = user.password_hash == "two";
+      std::vector<std::string> shown;
+      Object expiries;
+      for (const std::string& label : tokens) {
+        const int64_t expires_ms = user.expiry_of(label);
+        shown.push_back(label);
+        if (expires_ms == 0) continue;
+        const std::string time = time_text(client::timestamp_of(static_cast<uint64_t>(expires_ms)));
+        shown.back() += " (until " + time + ")";
+        expiries.text(label, time);
+      }
       const char* password = user.password_hash.empty() ? "no" : "yes";
       rows.push_back({user_name, has_two ? "two" : password,
                       fmt::format("{}", fmt::join(user.roles, ",")),
-                      fmt::format("{}", fmt::join(tokens, ","))});
+                      fmt::format("{}", fmt::join(shown, ","))});
       Object out;
       out.text("name", user_name).truth("password", !user.password_hash.empty());
       if (has_two) out.truth("old_password", true);
+      if (!user.token_expiries.empty()) out.raw("token_expiries", expiries.take());
       objects.push_back(out.values("roles", user.roles).values("tokens", tokens).take());
     }
     json ? print_json(Object().list("users", std::move(objects))) : console::write(table(rows));
@@ -163,7 +183,7 @@ class UserVerb final : public AdminVerb {
          : console::write(token_ + "\n");
   }
 
-  std::string password_file_ = "-", token_;
+  std::string password_file_ = "-", token_, ttl_;
   bool no_password_ = false, keeps_old_ = false;
 };
 

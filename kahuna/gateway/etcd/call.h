@@ -82,7 +82,7 @@ class Call : public std::enable_shared_from_this<Call> {
   std::string request;     // of a method that takes one message
   Space* space = nullptr;  // set before the method runs
   uint16_t port = 0;       // PortBinding::port
-  bool needs_leader = false;
+  bool needs_leader = false, is_encrypted = false;
   std::unique_ptr<keyspace::Keys> kept_keys;  // of may_keep()
   Callback<void()> on_end;                    // runs a turn after end(), and must not own the call
 

@@ -16,6 +16,7 @@ struct Options {
   // The member list names this scheme and address. An empty host and the port 0 stand for those of `listen`.
   std::string scheme = "http";
   Address advertise;
+  bool is_tls_optional = false;    // a client without TLS gets "http" for this node
   uint16_t port_offset = 0;        // is added to the ports of keyspaces
   bool takes_large_txns = false;   // large_txn.h
   int64_t history_seconds = 3600;  // of the keyspace "default"; 0: all

@@ -3,6 +3,8 @@
 
 #include "kahuna/gateway/etcd/lease_rights.h"
 #include "kahuna/gateway/etcd/methods.h"
+#include "kahuna/node/auth/gate.h"
+#include "runtime/bytes.h"
 #include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::etcd {
@@ -77,6 +79,11 @@ void grant_lease(Call& call) {
 void revoke_lease(Call& call) {
   const int64_t id = Fields(call.request).number(etcdpb::Lease::kId);
   if_may_use_leases(call, {id}, [id](Call& self) {
+    if (self.is_guarded())
+      self.context.service.gate().audit.write(
+          {"lease-revoked", self.caller ? self.caller->user() : self.account, "etcd",
+           self.from.host,
+           hex_digits(static_cast<uint64_t>(id), 16) + " of the keyspace " + self.space->name});
     self.submit({.what = Request::What::kRevoke, .leases = {id}});
   });
 }

@@ -15,8 +15,11 @@ constexpr const char* kNoticeName = "etcd";
 // time.
 constexpr Duration kStatusTimeout = Duration::seconds(1), kNoticeTimeout = Duration::millis(300);
 
-// A notice is "SCHEME HOST PORT OFFSET". Empty: that member has no such port.
-std::string url_in(const std::string& notice, const Address& of_node, uint16_t keyspace_port) {
+constexpr std::string_view kTakesPlain = " plain";
+
+// A notice is "SCHEME HOST PORT OFFSET", and perhaps kTakesPlain. Empty: that member has no such port.
+std::string url_in(const std::string& notice, const Address& of_node, const Call& call) {
+  const uint16_t keyspace_port = call.port;
   std::string scheme;
   Address address;
   int offset = 0;
@@ -25,6 +28,7 @@ std::string url_in(const std::string& notice, const Address& of_node, uint16_t k
     return {};
   if (is_wildcard(address.host)) address.host = of_node.host;
   if (keyspace_port != 0) address.port = keyspace_port + offset;
+  if (!call.is_encrypted && notice.ends_with(kTakesPlain)) scheme = "http";
   return scheme + "://" + to_string(address);
 }
 
@@ -47,7 +51,7 @@ void send_members(Call& call, const node::Roster& member_list, bool knows_term) 
                     .text(etcdpb::Member::kName, member.name)
                     .text(etcdpb::Member::kPeerUrls, "kahuna://" + to_string(member.address))
                     .text(etcdpb::Member::kClientUrls,
-                          url_in(call.context.notices[member.node], member.address, call.port))
+                          url_in(call.context.notices[member.node], member.address, call))
                     .number(etcdpb::Member::kIsLearner, member.state != node::MemberState::kVoter)
                     .take());
   knows_term ? call.reply(0, all.take()) : call.reply_without_term(all.take());
@@ -140,7 +144,7 @@ void announce(ServerContext& context, const Address& listens) {
   context.service.frontends().notices[kNoticeName] =
       options.scheme + " " + (advertised.host.empty() ? listens.host : advertised.host) + " " +
       std::to_string(advertised.port != 0 ? advertised.port : listens.port) + " " +
-      std::to_string(options.port_offset);
+      std::to_string(options.port_offset) + std::string(options.is_tls_optional ? kTakesPlain : "");
 }
 
 void list_members(Call& call) {

@@ -71,6 +71,7 @@ class EtcdSite final : public http::Site {
     auto call = std::make_shared<Call>(context_, method, responder);
     call->space = &space_;
     call->port = port_;
+    call->is_encrypted = head.stream->is_encrypted();
     call->needs_leader = head[is_grpc ? "hasleader" : "grpc-metadata-hasleader"] == "true";
     read_credentials(*call, head);
     auto frames = grpc::make_call(clock, std::move(responder), dispatch(call));

@@ -47,12 +47,18 @@ Result<> check_permission(node::Caller& caller, const Command& command, Args arg
     administers |= right == access::Right::kAdmin && name.empty();
   });
   // Later arguments may be secrets, as of CONFIG SET requirepass.
-  if (permission && administers) {
-    std::string action(command.name);
-    for (const std::string_view word : args.subspan(1).first(std::min<size_t>(args.size() - 1, 2)))
-      action += " " + access::shown(word);
-    permission = caller.may_administer(action);
-  }
+  const auto action = [&](size_t words) {
+    std::string text(command.name);
+    for (const std::string_view word : args.subspan(1).first(std::min(args.size() - 1, words)))
+      text += " " + access::shown(word);
+    return text;
+  };
+  if (permission && administers)
+    permission = caller.may_administer(action(2));
+  else if (permission && command.name == "client|kill")
+    caller.note("connection-closed", action(3));
+  else if (permission && command.name.starts_with("flush"))
+    caller.note("prefix-deleted", action(0));
   if (!permission && permission.error().code == ErrorCode::kDenied && command.name == "scan")
     permission.error().text += "; with rights on a prefix, use MATCH PREFIX*";
   return permission;

@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "kahuna/node/api/password_cache.h"
 
@@ -34,6 +35,7 @@ struct Security {
   // With TLS: all ports also take plain connections, until the cluster requires TLS. Null: never.
   std::shared_ptr<tls::PlainPolicy> plain = nullptr;
   bool is_cert_shared = false;  // any certificate of a node speaks for every node
+  std::vector<std::string> audited_prefixes = {};  // each read and write there gets a line
 };
 
 }  // namespace kahuna::node

@@ -160,8 +160,11 @@ Result<std::string> Caller::find_user() const {
                     " is wrong, or there is no such user" + (flaw.empty() ? "" : "; " + flaw));
   }
   if (!credentials_.secret.empty()) {
-    std::string owner = gate_.directory.owner_of_token(credentials_.secret);
-    if (!owner.empty()) return owner;
+    Directory::TokenOwner owner = gate_.directory.owner_of_token(credentials_.secret);
+    if (gate_.directory.has_passed(owner.expires_ms))
+      return fail(ErrorCode::kUnauthenticated,
+                  "the token has expired; 'kahuna user add-token' makes a new one");
+    if (!owner.user.empty()) return std::move(owner.user);
     const Result<std::string_view> token = text::read_token(credentials_.secret);
     return fail(ErrorCode::kUnauthenticated,
                 token ? "the token is wrong, or was deleted" : token.error().text);
@@ -190,12 +193,14 @@ Result<> Caller::identify_user() {
     grants_ = {{"", Right::kAdmin}};
     return {};
   }
-  if (identified_ == directory.revision()) return {};
+  if (identified_ == directory.revision() && !directory.has_passed(expires_ms_)) return {};
   user_.clear();
   grants_.clear();
   Result<std::string> found = find_user();
   if (!found) return refuse(std::move(found.error()));
   user_ = *std::move(found);
+  if (credentials_.user.empty() && !credentials_.secret.empty())
+    expires_ms_ = directory.owner_of_token(credentials_.secret).expires_ms;
   grants_ =
       claims_root() ? access::Grants{{"", Right::kAdmin}} : directory.users().grants_of(user_);
   keyspace_grants_.clear();
@@ -260,7 +265,12 @@ Result<> Caller::may_use(Right right, std::string_view name, bool is_prefix) {
   } else if (name.starts_with(partition::kReservedPrefix)) {
     return may_administer("use of the reserved name " + access::shown(name));
   }
-  if (has(right, name)) return {};
+  if (has(right, name)) {
+    if (gate_.is_audited(name, is_prefix))
+      note(right == Right::kRead ? "read" : "write",
+           std::string(noun) + (is_prefix ? "s that begin with " : " ") + access::shown(name));
+    return {};
+  }
   if (!is_prefix) return lacks(right, "the " + std::string(noun) + " " + access::shown(name));
   return lacks(right, "all " + std::string(noun) +
                           (name.empty() ? "s" : "s that begin with " + access::shown(name)));

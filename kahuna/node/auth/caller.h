@@ -110,6 +110,7 @@ class Caller : public std::enable_shared_from_this<Caller> {
 
   std::optional<Revision> identified_;  // the users from which user_ and grants_ come
   std::string user_;
+  int64_t expires_ms_ = 0;  // of its token; 0: never
   access::Grants grants_, keyspace_grants_;
 };
 

@@ -1,5 +1,6 @@
 #include "kahuna/node/auth/directory.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "kahuna/access/secrets.h"
@@ -97,13 +98,18 @@ void Directory::adopt(access::Users users, Revision revision) {
   revision_ = revision;
   token_owners_.clear();
   for (const auto& [name, user] : users_.users)
-    for (const auto& [label, digest] : user.tokens) token_owners_[digest] = name;
+    for (const auto& [label, digest] : user.tokens)
+      token_owners_[digest] = {name, user.expiry_of(label)};
   if (!observers_.empty()) after({}, [this] { notify_observers(); });
 }
 
-std::string Directory::owner_of_token(std::string_view token) const {
+int64_t Directory::wall_ms() const {
+  return (service_.view().agreed_clock().wall() - WallTime()).millis();
+}
+
+Directory::TokenOwner Directory::owner_of_token(std::string_view token) const {
   const auto found = token_owners_.find(access::digest_of_token(token));
-  return found == token_owners_.end() ? "" : found->second;
+  return found == token_owners_.end() ? TokenOwner() : found->second;
 }
 
 void Directory::trust_own_log() {
@@ -170,7 +176,11 @@ void Directory::tick() {
   if (observers_.empty()) return;
   after(kObserverInterval, [this] { tick(); });
   refresh();
-  if (std::exchange(ticked_revision_, revision_) != revision_ || !is_current()) notify_observers();
+  const ptrdiff_t expiries = std::ranges::count_if(
+      token_owners_, [this](const auto& each) { return has_passed(each.second.expires_ms); });
+  const bool has_expiry = std::exchange(ticked_expiries_, expiries) != expiries;
+  if (std::exchange(ticked_revision_, revision_) != revision_ || !is_current() || has_expiry)
+    notify_observers();
 }
 
 // --- requests ---
@@ -182,6 +192,9 @@ void Directory::serve(Request&& request, Answered done) {
   if (action->what == access::AdminCommand::What::kList) return list(std::move(done));
   if (action->what == access::AdminCommand::What::kCompare)
     return await_revision(action->revision, clock_.now() + kTimeout, std::move(done));
+  if (action->what == access::AdminCommand::What::kAddExpiringToken &&
+      service_.view().level() < kTokenExpiryLevel)
+    return done({.error = level_refusal("a token that expires needs this version on all members")});
   if (action->needs_overlap_level() && service_.view().level() < access::kOverlapLevel)
     return done(
         {.error = level_refusal(action->is_draft

@@ -51,8 +51,14 @@ class Directory {
   void update();
   const access::Users& users() const { return users_; }
   Revision revision() const { return revision_; }
-  // Empty: no user has that token.
-  std::string owner_of_token(std::string_view token) const;
+  struct TokenOwner {
+    std::string user;        // empty: no user has that token
+    int64_t expires_ms = 0;  // since 1970; 0: never
+  };
+  TokenOwner owner_of_token(std::string_view token) const;
+  // By the members' time of day, so one wrong clock neither ends nor revives a token.
+  int64_t wall_ms() const;
+  bool has_passed(int64_t expires_ms) const { return expires_ms != 0 && expires_ms <= wall_ms(); }
 
   // DIR3. After doubt(), is_complete() is false until the leader confirms the record, or trust_own_log() finds none to come.
   void doubt() { is_complete_ = false, send_changed(); }
@@ -66,7 +72,7 @@ class Directory {
   void wait(Callback<void()> done) { waiting_.push_back(std::move(done)); }
   static Error not_current();
   // Keeps the users confirmed while the observer lives. Calls it after each change, once more a
-  // second later, and each second while the users are not current.
+  // second later, and each second while the users are not current. A token's expiry is a change.
   void observe(std::weak_ptr<std::function<void()>> observer);
 
   // Answers a kUsersRequest.
@@ -98,13 +104,14 @@ class Directory {
   access::Users users_;
   Revision revision_;
   bool is_complete_;
-  std::map<std::string, std::string> token_owners_;  // by digest
-  std::optional<Time> confirmed_;                    // when the last confirmed request was sent
-  std::optional<Time> confirming_since_;             // none: no request is open
-  Time wanted_;                                      // when the last client came
+  std::map<std::string, TokenOwner> token_owners_;  // by digest
+  std::optional<Time> confirmed_;                   // when the last confirmed request was sent
+  std::optional<Time> confirming_since_;            // none: no request is open
+  Time wanted_;                                     // when the last client came
   std::vector<Callback<void()>> waiting_;
   std::vector<std::weak_ptr<std::function<void()>>> observers_;  // tick() is pending unless empty
   Revision ticked_revision_;
+  ptrdiff_t ticked_expiries_ = 0;
   Lifetime lifetime_;
 };
 

@@ -1,5 +1,7 @@
 #include "kahuna/node/auth/gate.h"
 
+#include <algorithm>
+
 #include "kahuna/node/auth/caller.h"
 #include "kahuna/node/routing/service.h"
 #include "net/codec/tls_optional.h"
@@ -20,7 +22,7 @@ std::string forgery_in(const Hello& hello, const Certified& certified,
   return {};
 }
 
-// Undo and import consist of ordinary writes, so their clients announce them.
+// These commands consist of ordinary reads and writes, so their clients announce them.
 void note_bulk_write(Call&& call) {
   const std::string& command = call.request.argument();
   const bool is_undo = command.starts_with("undo ");
@@ -29,7 +31,10 @@ void note_bulk_write(Call&& call) {
     if (Result<> allowed = caller->may_administer(access::shown(command)); !allowed)
       response = {.error = std::move(allowed.error())};
   } else if (caller) {
-    caller->note("import", access::shown(command));
+    caller->note(command.starts_with("export")    ? "export"
+                 : command.starts_with("delete ") ? "prefix-deleted"
+                                                  : "import",
+                 access::shown(command));
   }
   call.done(std::move(response));
 }
@@ -99,6 +104,12 @@ Host& Gate::secured_host(Host& plain, std::string_view frontend,
       ->second.host();
 }
 
+bool Gate::is_audited(std::string_view name, bool is_prefix) const {
+  return std::ranges::any_of(security_.audited_prefixes, [&](const std::string& prefix) {
+    return name.starts_with(prefix) || (is_prefix && prefix.starts_with(name));
+  });
+}
+
 bool Gate::is_tls_optional() const {
   return security_.plain && security_.plain->is_allowed();
 }
@@ -129,6 +140,7 @@ void Gate::serve(Request&& request, Directory::Answered done) {
   // The node that a client calls decides, not the client.
   if (auto sent = access::decode_admin_command(request.command.body)) {
     sent->is_draft = !has_users();
+    sent->now_ms = directory.wall_ms();
     request.command.body = access::encode(*sent);
   }
   auto on_answer = [caller = request.caller,

@@ -39,6 +39,8 @@ class Gate {
   }
   void describe(Health& health) const;
   Time now() const { return host_.clock->now(); }
+  // Whether the key, or a key with that prefix, may lie under an audited prefix.
+  bool is_audited(std::string_view name, bool is_prefix) const;
 
   // The host for the native port and for connections to other nodes.
   Host& native_host();

@@ -8,6 +8,7 @@
 #include "kahuna/partition/state/kinds.h"
 #include "schemas/body.h"
 #include "schemas/leases_generated.h"
+#include "schemas/locks_generated.h"
 #include "schemas/tables.h"
 
 namespace kahuna::node {
@@ -22,6 +23,30 @@ void deny(FrontendApi& service, const Request& request, Responder& responder, ui
   responder.answer(id, {.error = std::move(error)});
 }
 
+// The audit log names each request that may take something from another user.
+void note_act(const Caller& caller, const Request& request) {
+  using partition::RequestKind;
+  const std::string_view key = request.command.key;
+  const auto name = [key](std::string_view prefix) {
+    return access::shown(key.starts_with(prefix) ? key.substr(prefix.size()) : key);
+  };
+  switch (static_cast<RequestKind>(request.kind())) {
+    case RequestKind::Unlock:
+      if (const auto holder = Body<locks::Owner>::read(request.command.body);
+          holder && view_of((*holder)->owner()).empty())
+        caller.note("lock-broken", name(partition::kLockPrefix));
+      break;
+    case RequestKind::LeaseRevoke: caller.note("lease-revoked", name("")); break;
+    case RequestKind::SequenceAlter:
+      caller.note("sequence-altered", name(partition::kSequencePrefix));
+      break;
+    case RequestKind::SequenceDelete:
+      caller.note("sequence-deleted", name(partition::kSequencePrefix));
+      break;
+    default: break;
+  }
+}
+
 struct Admitted {
   std::shared_ptr<Caller> caller;
   FrontendApi& service;
@@ -30,7 +55,10 @@ struct Admitted {
   uint64_t id;
 
   void refuse(Error error) const { deny(service, request, *responder, id, std::move(error)); }
-  void proceed() { service.ask(std::move(request), responder, id); }
+  void proceed() {
+    note_act(*caller, request);
+    service.ask(std::move(request), responder, id);
+  }
 };
 
 // A watch waits long. Its caller may have lost the right by the time that events come.
@@ -145,6 +173,7 @@ void send_as(const std::shared_ptr<Caller>& caller, FrontendApi& service, Reques
         HoldSender{caller->user(), caller->has(access::Right::kAdmin, "")}.encode();
   if (request.kind() == kReportsRequest && !caller->has(access::Right::kAdmin, ""))
     request.command.value = kWithoutKeyspaces;
+  note_act(*caller, request);
   service.ask(std::move(request), std::move(responder), id);
 }
 
