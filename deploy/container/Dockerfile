@@ -16,8 +16,11 @@ USER 10001:10001
 WORKDIR /var/lib/kahuna
 # The data lies below the volume's top, where a file system may keep lost+found.
 ENV KAHUNA_DATA=/var/lib/kahuna/data
-ENV KAHUNA_LISTEN=0.0.0.0:2073
-ENV KAHUNA_HTTP=0.0.0.0:8081
+# An import keeps its temporary files there, since the rest of a container may be read-only.
+ENV TMPDIR=/var/lib/kahuna
+# These take IPv4 too.
+ENV KAHUNA_LISTEN=[::]:2073
+ENV KAHUNA_HTTP=[::]:8081
 ENV KAHUNA_LOCAL_HOST=0.0.0.0
 ENV KAHUNA_ENDPOINTS=127.0.0.1:2073
 VOLUME /var/lib/kahuna
@@ -26,7 +29,7 @@ EXPOSE 2073 8081
 # A port with TLS answers plain HTTP with 400, so only 200 and 503 are verdicts. Its certificate need not name this address.
 # KAHUNA_TLS_CERT puts https first, which keeps the plain attempt out of the audit log.
 HEALTHCHECK --interval=10s --timeout=10s --start-period=60s \
-    CMD ["sh", "-c", "for scheme in ${KAHUNA_TLS_CERT:+https} http https; do answer=$(curl -sSk -m 3 --noproxy '*' -w ' %{http_code}' $scheme://$KAHUNA_HTTP/readyz); case $answer in *' 200') exit 0 ;; *' 503') break ;; esac; done; echo \"$answer\"; exit 1"]
+    CMD ["sh", "-c", "at=$KAHUNA_HTTP; case $at in '[::]:'*) at=127.0.0.1:${at##*:} ;; esac; for scheme in ${KAHUNA_TLS_CERT:+https} http https; do answer=$(curl -sSkg -m 3 --noproxy '*' -w ' %{http_code}' $scheme://$at/readyz); case $answer in *' 200') exit 0 ;; *' 503') break ;; esac; done; echo \"$answer\"; exit 1"]
 # Flags without a verb are those of the server.
 ENTRYPOINT ["sh", "-c", "case $1 in -h | --help | --version) ;; -*) set -- server \"$@\" ;; esac; exec kahuna \"$@\"", "kahuna"]
 CMD ["server"]

@@ -11,7 +11,9 @@ x-node: &node
   security_opt: ["no-new-privileges:true"]
   environment:
     KAHUNA_FOUNDERS: n1=n1:2073,n2=n2:2073,n3=n3:2073
-    KAHUNA_REDIS: 0.0.0.0:6379
+    KAHUNA_REDIS: "[::]:6379"
+    # The nodes have no users. So the ports below are published only on this machine's loopback.
+    KAHUNA_INSECURE: "1"
     # Keeps web pages from reaching the published ports under a host name of their own.
     KAHUNA_HOST_WHITELIST: n1,n2,n3,${COMPOSE_PROJECT_NAME:-kahuna}-n1-1,${COMPOSE_PROJECT_NAME:-kahuna}-n2-1,${COMPOSE_PROJECT_NAME:-kahuna}-n3-1
 

@@ -48,9 +48,9 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: "kahuna"}
     spec:
+      automountServiceAccountToken: false
       # Service links would add KAHUNA_* variables, the prefix of the server's settings.
       enableServiceLinks: false
-      automountServiceAccountToken: false
       nodeSelector:
         kubernetes.io/os: linux
       securityContext:
@@ -100,6 +100,8 @@ spec:
               value: kahuna-0=kahuna-0.$(DOMAIN):2073,kahuna-1=kahuna-1.$(DOMAIN):2073,kahuna-2=kahuna-2.$(DOMAIN):2073
             - name: KAHUNA_JOIN
               value: founders
+            - name: KAHUNA_INSECURE
+              value: "1"
             - name: KAHUNA_ADVERTISE
               value: $(KAHUNA_NAME).$(DOMAIN):2073
           ports:

@@ -54,13 +54,14 @@ def start_api_server(stack: contextlib.ExitStack) -> None:
             f"--secure-port={port}",
             "--cert-dir=api",
             "--token-auth-file=tokens",
+            "--authorization-mode=RBAC",
             "--service-account-issuer=local",
             "--service-account-key-file=accounts.pem",
             "--service-account-signing-key-file=accounts.key",
             "--service-cluster-ip-range=10.0.0.0/24",
         )
     )
-    os.environ |= {"KUBECONFIG": str(PLACE / "kubeconfig"), "HOME": str(PLACE)}
+    os.environ |= {"KUBECONFIG": str(PLACE / "kubeconfig"), "HOME": str(PLACE), "KUBERNETES_PORT": str(port)}
     kubectl("config", "set-cluster", "local", f"--server=https://127.0.0.1:{port}", "--insecure-skip-tls-verify")
     kubectl("config", "set-credentials", "admin", "--token=secret")
     kubectl("config", "set-context", "local", "--cluster=local", "--user=admin")
@@ -85,8 +86,14 @@ class Container:
             (folder := PLACE / "pods" / name / volume["name"]).mkdir(parents=True, exist_ok=True)
             for key, content in secret_of(volume["secret"]["secretName"]).items():
                 (folder / key).write_bytes(content)
+        if account := pod.get("serviceAccountName"):
+            self.paths["/var/run/secrets/kubernetes.io/serviceaccount"] = folder = PLACE / "pods" / name / "account"
+            folder.mkdir(parents=True, exist_ok=True)
+            (folder / "token").write_text(kubectl("create", "token", account).strip())
+            shutil.copy(PLACE / "api/apiserver.crt", folder / "ca.crt")
         zone = "zone-" + "abc"[int(name[-1]) % 3] if name[-1].isdigit() else ""
         self.env = network.environment(self.host, variables_of(spec, name, NAMESPACE, zone), self.paths)
+        self.env |= {"KUBERNETES_SERVICE_HOST": "127.0.0.1", "KUBERNETES_SERVICE_PORT": os.environ["KUBERNETES_PORT"]}
         for source in spec.get("envFrom", []):
             self.env |= {key: value.decode() for key, value in secret_of(source["secretRef"]["name"]).items()}
 
@@ -228,6 +235,12 @@ def check_rendering() -> None:
     )
     assert objects["PodMonitor"]["podMetricsEndpoints"][0]["scheme"] == "https"
     assert objects["PrometheusRule"] == yaml.safe_load((SOURCE / "deploy/prometheus/alerts.yml").read_text())
+    # Tools that render without a cluster need the Job that removes members too.
+    values = "--set=nodeSelector=null,backups.target=s3://a/b,backups.every=3600"
+    rendered = run("helm", "template", "kahuna", CHART, values).stdout
+    jobs = {each["metadata"]["name"]: each for each in yaml.safe_load_all(rendered) if each and each["kind"] == "Job"}
+    assert "3600" in jobs["kahuna-schedule"]["spec"]["template"]["spec"]["containers"][0]["command"]
+    assert "kahuna-scale-down" in jobs
     assert "users need TLS" in run("helm", "template", CHART, "--set=users.rootPasswordSecret=root", check=False).stderr
 
 
@@ -274,7 +287,7 @@ def main() -> None:
         with contextlib.closing(Writer(cluster)):
             cluster.helm("tls.optional=false", "users.rootPasswordSecret=root", *backups)
             cluster.helm("replicas=5")
-            cluster.helm("replicas=3")
+            cluster.run_helm(["helm", "rollback", "kahuna"], ())
         assert [each["state"] for each in json.loads(cluster.kahuna("members", "list", "--json"))] == ["member"] * 3 + [
             "removed"
         ] * 2

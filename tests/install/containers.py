@@ -12,7 +12,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import reserve_range
 from harness import run as attempt
 from harness.packages import Missing, python_packages
-from install.pods import CMD, ENTRYPOINT, HEALTHCHECK, VOLUME, Network, variables_of
+from install.pods import CMD, ENTRYPOINT, ENV, HEALTHCHECK, VOLUME, Network, variables_of
 from install.steps import BUILD, PLACE, SOURCE, run, start, until_success
 
 try:
@@ -146,6 +146,13 @@ def check_limits():
         assert ended.returncode == 1 and "raise the limit of processes" in ended.stderr, ended
 
 
+def check_closed():
+    """The image listens on all addresses, so it needs users or a word of consent."""
+    ended = attempt("env", *ENTRYPOINT, "--check", env=ENV | {"PATH": f"{BUILD}/bin:{os.defpath}"}, check=False)
+    assert ended.returncode == 2 and "KAHUNA_INSECURE=1" in ended.stderr, ended
+
+
+check_closed()
 check({"alone": (CMD, {})}, VOLUME)
 check({"flags": (["--name", "solo"], {})}, VOLUME)
 check_compose()

@@ -32,9 +32,9 @@ class Network:
         """`text` as the container of `host` means it."""
 
         def address(match: re.Match[str]) -> str:
-            return f"127.0.0.1:{self.ports[host if match[1] in ('0.0.0.0', '127.0.0.1') else match[1], match[2]]}"
+            return f"127.0.0.1:{self.ports[host if match[1] in ('[::]', '127.0.0.1') else match[1], match[2]]}"
 
-        text = re.sub(rf"([\w.-]+):({PORTS})\b", address, text)
+        text = re.sub(rf"([\w.-]+|\[::]):({PORTS})\b", address, text)
         for inside, outside in paths.items():
             text = text.replace(inside, str(outside))
         return text

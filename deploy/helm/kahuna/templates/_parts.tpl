@@ -61,6 +61,10 @@
   value: {{ join "," $founders }}
 - name: KAHUNA_JOIN
   value: founders
+{{- if not .Values.users.rootPasswordSecret }}
+- name: KAHUNA_INSECURE
+  value: "1"
+{{- end }}
 - name: KAHUNA_ADVERTISE
   value: $(KAHUNA_NAME).$(DOMAIN):2073
 {{- if include "kahuna.tlsSecret" . }}
@@ -86,8 +90,9 @@
 {{- define "kahuna.pod" -}}
 # Service links would add KAHUNA_* variables, the prefix of the server's settings.
 enableServiceLinks: false
-automountServiceAccountToken: false
-{{ pick .Values "nodeSelector" | toYaml }}
+{{- with .Values.nodeSelector }}
+nodeSelector: {{- toYaml . | nindent 2 }}
+{{- end }}
 securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
 {{- with .Values.tolerations }}
 tolerations: {{- toYaml . | nindent 2 }}
@@ -98,7 +103,7 @@ imagePullSecrets: {{- toYaml . | nindent 2 }}
 {{- with include "kahuna.secrets" . | fromYaml }}
 volumes:
 {{- range $name, $secret := . }}
-  - {name: {{ $name }}, secret: {secretName: {{ $secret | quote }}}}
+  - {name: {{ $name }}, secret: {secretName: {{ $secret | quote }}{{ if $.isEarly }}, optional: true{{ end }}}}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -111,13 +116,14 @@ securityContext:
   capabilities: {drop: [ALL]}
 {{- with .Values.backups.credentialsSecret }}
 envFrom:
-  - secretRef: {name: {{ . | quote }}}
+  - secretRef: {name: {{ . | quote }}{{ if $.isEarly }}, optional: true{{ end }}}
 {{- end }}
 {{- end }}
 
-{{/* A hook that runs `command` as a client. It takes a dict of root, name, hook and command. */}}
+{{/* A hook that runs `command` as a client. It takes a dict of root, name, hook, command and perhaps account.
+A hook before an upgrade must start although the Secrets of that upgrade do not exist yet. */}}
 {{- define "kahuna.job" -}}
-{{- $root := .root }}
+{{- $root := dict "Values" .root.Values "Release" .root.Release "isEarly" (hasPrefix "pre-" .hook) }}
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -130,6 +136,11 @@ spec:
   template:
     spec:
       restartPolicy: Never
+      {{- if .account }}
+      serviceAccountName: {{ .account }}
+      {{- else }}
+      automountServiceAccountToken: false
+      {{- end }}
       {{- include "kahuna.pod" $root | nindent 6 }}
       containers:
         - name: {{ .name }}

@@ -16,6 +16,7 @@ spec:
     metadata:
       labels: {{ include "kahuna.selector" . }}
     spec:
+      automountServiceAccountToken: false
       {{- include "kahuna.pod" . | nindent 6 }}
       terminationGracePeriodSeconds: 150
       topologySpreadConstraints:
@@ -60,10 +61,10 @@ spec:
             - server
             - --memory-mib={{ int .Values.memoryMib }}
             {{- if .Values.ports.redis }}
-            - --redis=0.0.0.0:6379
+            - --redis=[::]:6379
             {{- end }}
             {{- if .Values.ports.etcd }}
-            - --etcd=0.0.0.0:2379
+            - --etcd=[::]:2379
             {{- end }}
             {{- if $tls }}
             - --tls-cert=/etc/kahuna/tls/tls.crt
