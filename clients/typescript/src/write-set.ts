@@ -57,6 +57,7 @@ export class WriteSet extends Map<string, Write> {
       place: 0n,
       attached: 0n,
       drains: false,
+      importEpoch: 0n,
       ...fields,
     });
   }
