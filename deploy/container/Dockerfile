@@ -9,7 +9,7 @@ RUN --mount=type=bind,target=/package \
     && install -d -o kahuna -g root -m 775 /var/lib/kahuna \
     && tar -xzf /package/kahuna-0.5.0-linux-"$(uname -m)".tar.gz -C /usr --strip-components=1 --no-overwrite-dir \
     && apt-get update \
-    && apt-get install -y --no-install-recommends curl ca-certificates \
+    && apt-get install -y --no-install-recommends curl ca-certificates openssl \
     && rm -rf /var/lib/apt/lists/*
 
 USER 10001:10001

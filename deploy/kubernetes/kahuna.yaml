@@ -1,4 +1,5 @@
 # Three nodes in the current namespace. Name your copy of the image first (docs/guides/kubernetes.md).
+# This cluster has no users: every pod can read and write all keys. The chart installs a closed one.
 # deploy/helm/generate writes this file from the chart.
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -32,6 +32,7 @@ from operations.seaweed import BUCKET, KEY_ID, SECRET, find_weed, seaweed  # noq
 from security.secured import issue  # noqa: E402
 
 CHART, NAMESPACE = SOURCE / "deploy/helm/kahuna", "default"
+RELEASE = "961ec42"  # 0.5.0
 Object = Mapping[str, Any]
 
 
@@ -69,11 +70,15 @@ def start_api_server(stack: contextlib.ExitStack) -> None:
     server.until("the API server is ready", lambda: kubectl("get", "--raw=/readyz"), ignoring=(ProcessError,))
 
 
-def secret_of(name: str) -> dict[str, bytes]:
-    return {
-        key: base64.b64decode(value)
-        for key, value in json.loads(kubectl("get", "secret", name, "-ojson"))["data"].items()
-    }
+def secret_of(name: str, is_optional: bool = False) -> dict[str, bytes]:
+    found = kubectl("get", "secret", name, "-ojson", f"--ignore-not-found={is_optional}")
+    return {key: base64.b64decode(value) for key, value in json.loads(found)["data"].items()} if found else {}
+
+
+def render(*values: str) -> dict[tuple[str, str], Object]:
+    """The objects of `helm template`, by kind and name."""
+    text = run("helm", "template", "kahuna", CHART, *(f"--set={each}" for each in values)).stdout
+    return {(each["kind"], each["metadata"]["name"]): each for each in yaml.safe_load_all(text) if each}
 
 
 class Container:
@@ -84,7 +89,7 @@ class Container:
         }
         for volume in pod.get("volumes", []):
             (folder := PLACE / "pods" / name / volume["name"]).mkdir(parents=True, exist_ok=True)
-            for key, content in secret_of(volume["secret"]["secretName"]).items():
+            for key, content in secret_of(volume["secret"]["secretName"], "optional" in volume["secret"]).items():
                 (folder / key).write_bytes(content)
         if account := pod.get("serviceAccountName"):
             self.paths["/var/run/secrets/kubernetes.io/serviceaccount"] = folder = PLACE / "pods" / name / "account"
@@ -191,6 +196,12 @@ class Controllers:
         assert check[:4] == ["kubectl", "exec", "kahuna-0", "--"], check
         self.pods[0][1].execute(*check[4:])
 
+    def lose_pods_and_volumes(self) -> None:
+        for _, _, process in self.pods:
+            process.kill()
+        self.pods.clear()
+        shutil.rmtree(PLACE / "pods")
+
     def kahuna(self, *words: str) -> str:
         return self.pods[0][1].execute("kahuna", *words, "--timeout=30")
 
@@ -221,27 +232,24 @@ def check_rendering() -> None:
     )
     kubectl("apply", "--dry-run=server", "--validate=strict", "-f", SOURCE / "deploy/kubernetes/kahuna.yaml")
     run("helm", "lint", "--strict", CHART)
-    rendered = run(
-        "helm",
-        "template",
-        "kahuna",
-        CHART,
-        "--set=tls.issuerRef.name=ca,monitoring.podMonitor=true,monitoring.alerts=true",
-    ).stdout
-    objects = {each["kind"]: each["spec"] for each in yaml.safe_load_all(rendered) if each}
-    assert (
-        objects["Certificate"]["secretName"]
-        == objects["StatefulSet"]["template"]["spec"]["volumes"][0]["secret"]["secretName"]
-    )
+    assert render() == render() and not any(kind == "Secret" for kind, _ in render())
+    monitoring = "monitoring.podMonitor=true,monitoring.alerts=true,monitoring.tokenSecret=token"
+    objects = {kind: each.get("spec") for (kind, _), each in render("tls.issuerRef.name=ca", monitoring).items()}
+    volumes = {each["name"]: each["secret"] for each in objects["StatefulSet"]["template"]["spec"]["volumes"]}
+    assert objects["Certificate"]["secretName"] == volumes["tls"]["secretName"]
     assert objects["PodMonitor"]["podMetricsEndpoints"][0]["scheme"] == "https"
     assert objects["PrometheusRule"] == yaml.safe_load((SOURCE / "deploy/prometheus/alerts.yml").read_text())
     # Tools that render without a cluster need the Job that removes members too.
-    values = "--set=nodeSelector=null,backups.target=s3://a/b,backups.every=3600"
-    rendered = run("helm", "template", "kahuna", CHART, values).stdout
-    jobs = {each["metadata"]["name"]: each for each in yaml.safe_load_all(rendered) if each and each["kind"] == "Job"}
-    assert "3600" in jobs["kahuna-schedule"]["spec"]["template"]["spec"]["containers"][0]["command"]
-    assert "kahuna-scale-down" in jobs
-    assert "users need TLS" in run("helm", "template", CHART, "--set=users.rootPasswordSecret=root", check=False).stderr
+    jobs = render("nodeSelector=null,backups.target=s3://a/b,backups.every=3600")
+    assert "3600" in jobs["Job", "kahuna-schedule"]["spec"]["template"]["spec"]["containers"][0]["command"]
+    assert ("Job", "kahuna-scale-down") in jobs
+    policy = render("clients[0].ipBlock.cidr=10.1.0.0/16")["NetworkPolicy", "kahuna"]["spec"]
+    assert policy["ingress"] == [{"from": [{"podSelector": {}}, {"ipBlock": {"cidr": "10.1.0.0/16"}}]}]
+    # A cluster that was closed under an earlier chart gets nothing new.
+    closed = render("tls.secretName=tls,users.rootPasswordSecret=root")
+    assert ("NetworkPolicy", "kahuna") not in closed and ("Job", "kahuna-secrets") not in closed
+    without_tls = "--set=insecure=true,users.rootPasswordSecret=root"
+    assert "users need TLS" in run("helm", "template", CHART, without_tls, check=False).stderr
 
 
 def create_secrets(s3_port: int) -> None:
@@ -270,6 +278,46 @@ def create_secrets(s3_port: int) -> None:
     )
 
 
+def check_closed_default(cluster: Controllers) -> None:
+    cluster.install_as_the_guide_does("extraArgs={--partitions=4}")
+    cluster.kahuna("put", "closed", "yes")
+    pod = cluster.pods[0][1]
+    stranger = {name: value for name, value in pod.env.items() if name not in ("KAHUNA_USER", "KAHUNA_PASSWORD_FILE")}
+    refusal = run(*pod.words("kahuna", "get", "closed"), env=stranger, check=False)
+    assert refusal.returncode != 0 and "this cluster has users" in refusal.stderr, refusal
+    kubectl("get", "networkpolicy", "kahuna")
+    secrets = [secret_of("kahuna-tls"), secret_of("kahuna-root")]
+    assert [sorted(each) for each in secrets] == [["ca.crt", "tls.crt", "tls.key"], ["password"]]
+    cluster.helm()
+    run("helm", "uninstall", "kahuna")
+    assert [secret_of("kahuna-tls"), secret_of("kahuna-root")] == secrets
+    cluster.lose_pods_and_volumes()
+    kubectl("delete", "secret", "kahuna-tls", "kahuna-root")
+
+
+def check_upgrade_of_open_release(cluster: Controllers) -> None:
+    """Leaves an open cluster under today's chart. The pods of the old chart run today's program."""
+    run("git", "-C", SOURCE, "archive", "--prefix=released/", "-o", PLACE / "old.tar", f"{RELEASE}:deploy/helm/kahuna")
+    run("tar", "-xf", "old.tar")
+    cluster.run_helm(["helm", "install", "kahuna", str(PLACE / "released")], ("extraArgs={--partitions=4}",))
+    before = kubectl("get", "statefulset", "kahuna", "-ojson")
+    for flags in [], ["--reuse-values"]:
+        assert "--set insecure=true" in run("helm", "upgrade", "kahuna", CHART, *flags, check=False).stderr
+    # A tool that applies the output of `helm template` gets the refusal from the Job.
+    hooks = {kind: each for (kind, name), each in render().items() if name == "kahuna-secrets"}
+    pod = hooks.pop("Job")["spec"]["template"]["spec"]
+    pathlib.Path("account.yaml").write_text(yaml.safe_dump_all(hooks.values()))
+    kubectl("apply", "-f", "account.yaml")
+    job = Container(cluster.network, "kahuna-secrets", pod, pod["containers"][0])
+    refusal = run(*job.words(), env=job.env, check=False)
+    assert refusal.returncode == 1 and "--set insecure=true" in refusal.stderr, refusal
+    assert kubectl("get", "statefulset", "kahuna", "-ojson") == before
+    assert not secret_of("kahuna-tls", is_optional=True)
+    with contextlib.closing(Writer(cluster)):
+        cluster.helm("insecure=true", "ports.redis=true", "ports.etcd=true")
+    assert not kubectl("get", "networkpolicy", "-oname")
+
+
 def main() -> None:
     with contextlib.ExitStack() as stack:
         stack.enter_context(contextlib.chdir(PLACE))
@@ -277,7 +325,8 @@ def main() -> None:
         check_rendering()
         create_secrets(stack.enter_context(seaweed(find_weed() or "weed", PLACE / "s3")))
         cluster = Controllers(stack)
-        cluster.install_as_the_guide_does("ports.redis=true", "ports.etcd=true", "extraArgs={--partitions=4}")
+        check_closed_default(cluster)
+        check_upgrade_of_open_release(cluster)
         with contextlib.closing(Writer(cluster)):
             cluster.helm("tls.secretName=tls", "tls.optional=true")
         until("TLS is required", lambda: cluster.kahuna("tls", "require"), ignoring=(ProcessError,))
@@ -285,7 +334,7 @@ def main() -> None:
             cluster.kahuna("role", *words)
         backups = [f"backups.target=s3://{BUCKET}/chart", "backups.credentialsSecret=s3", "backups.keySecret=key"]
         with contextlib.closing(Writer(cluster)):
-            cluster.helm("tls.optional=false", "users.rootPasswordSecret=root", *backups)
+            cluster.helm("tls.optional=false", "users.rootPasswordSecret=root", "insecure=false", *backups)
             cluster.helm("replicas=5")
             cluster.run_helm(["helm", "rollback", "kahuna"], ())
         assert [each["state"] for each in json.loads(cluster.kahuna("members", "list", "--json"))] == ["member"] * 3 + [
@@ -299,10 +348,7 @@ def main() -> None:
         counter = cluster.kahuna("get", "counter")
         cluster.kahuna("backup", f"s3://{BUCKET}/chart", "--key-file=/etc/kahuna/backup/key")
 
-        for _, _, process in cluster.pods:
-            process.kill()
-        cluster.pods.clear()
-        shutil.rmtree(PLACE / "pods")
+        cluster.lose_pods_and_volumes()
         kubectl("delete", "statefulset", "kahuna")
         cluster.helm(f"restore.from=s3://{BUCKET}/chart")
         assert cluster.kahuna("get", "counter") == counter

@@ -17,8 +17,16 @@ ports:
   redis: false  # 6379
   etcd: false   # 2379
 
+# true: TLS and users are off unless the values below name their Secrets. Without users, every pod can use all keys.
+insecure: false
+
+# Peers of a NetworkPolicy that may connect besides the pods of this namespace, such as
+# [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: shop}}}].
+# With insecure or users.rootPasswordSecret, an empty list means no policy.
+clients: []
+
 tls:
-  # A Secret with tls.crt, tls.key and ca.crt, which all pods share.
+  # A Secret with tls.crt, tls.key and ca.crt, which all pods share. Empty: a Job creates RELEASE-tls.
   secretName: ""
   # Or an issuer of cert-manager that fills in ca.crt, such as {name: my-ca, kind: ClusterIssuer}.
   issuerRef: {}
@@ -26,7 +34,7 @@ tls:
   optional: false
 
 users:
-  # A Secret whose key `password` is the password of root. It turns users on, and needs TLS.
+  # A Secret whose key `password` is the password of root. Users need TLS. Empty: a Job creates RELEASE-root.
   rootPasswordSecret: ""
 
 zones:

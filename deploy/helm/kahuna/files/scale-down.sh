@@ -1,22 +1,7 @@
-#!/bin/sh
 # scale-down.sh NAME REPLICAS: removes the members NAME-24 down to NAME-REPLICAS, one at a time.
 # It ends at once unless the StatefulSet NAME has more pods, so it delays neither a repair nor a first installation.
-set -eu
-account=/var/run/secrets/kubernetes.io/serviceaccount
-host=$KUBERNETES_SERVICE_HOST
-case $host in *:*) host="[$host]" ;; esac
-scale=$(curl -sSg --noproxy '*' --cacert "$account/ca.crt" -H "Authorization: Bearer $(cat "$account/token")" \
-  -w ' %{http_code}' "https://$host:$KUBERNETES_SERVICE_PORT/apis/apps/v1/namespaces/$NAMESPACE/statefulsets/$1/scale" |
-  tr -d ' \n')
-case $scale in
-  *404) exit 0 ;;
-  *200) ;;
-  *)
-    echo "cannot read the StatefulSet $1: $scale" >&2
-    exit 1
-    ;;
-esac
-running=$(echo "$scale" | sed -n 's/.*"spec":{"replicas":\([0-9]*\).*/\1/p')
+exists "$scale" || exit 0
+running=$(echo "$answer" | sed -n 's/.*"spec":{"replicas":\([0-9]*\).*/\1/p')
 [ "${running:-0}" -gt "$2" ] || exit 0
 
 state_of() {

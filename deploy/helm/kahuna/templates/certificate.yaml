@@ -12,11 +12,5 @@ spec:
   usages: [digital signature, server auth, client auth]
   privateKey: {algorithm: ECDSA, size: 256}
   ipAddresses: [127.0.0.1]
-  dnsNames:
-    - localhost
-    - {{ .Release.Name }}
-    - {{ .Release.Name }}.{{ .Release.Namespace }}
-    - {{ .Release.Name }}.{{ .Release.Namespace }}.svc
-    - {{ .Release.Name }}.{{ .Release.Namespace }}.svc.cluster.local
-    - "*.{{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc"
+  dnsNames: {{ include "kahuna.dnsNames" . }}
 {{- end }}

@@ -1,28 +1,16 @@
+{{- /* A Job makes the password and the keys, because the output of `helm template` is often committed. */}}
+{{- with $kinds := include "kahuna.ownSecrets" . | fromJsonArray }}
+{{- $secrets := dict "apiGroups" (list "") "resources" (list "secrets") }}
+{{- $own := list (print $.Release.Name "-tls") (print $.Release.Name "-root") }}
+{{- $names := print "DNS:" (include "kahuna.dnsNames" $ | fromJsonArray | join ",DNS:") }}
+{{ include "kahuna.script" (dict "root" $ "name" "secrets" "hook" "pre-install,pre-upgrade" "weight" -1
+    "arguments" (concat (list (include "kahuna.openRefusal" $) $names) $kinds)
+    "rules" (list (merge (dict "verbs" (list "create")) $secrets) (merge (dict "verbs" (list "get") "resourceNames" $own) $secrets))) }}
+{{- end }}
+---
 {{- /* Every revision has this Job, because a rollback runs the hooks of its target, and `helm template` sees no cluster. */}}
-{{- $account := print .Release.Name "-scale-down" }}
-{{- $hook := "pre-upgrade,pre-rollback" }}
-{{- $metadata := dict "name" $account "annotations" (dict "helm.sh/hook" $hook "helm.sh/hook-weight" "-1"
-    "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded") }}
-apiVersion: v1
-kind: ServiceAccount
-metadata: {{ toJson $metadata }}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata: {{ toJson $metadata }}
-rules:
-  - {apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [{{ .Release.Name | quote }}], verbs: [get]}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata: {{ toJson $metadata }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $account }}}
-subjects:
-  - {kind: ServiceAccount, name: {{ $account }}, namespace: {{ .Release.Namespace | quote }}}
----
-{{- $script := .Files.Get "files/scale-down.sh" }}
-{{ include "kahuna.job" (dict "root" . "name" "scale-down" "hook" $hook "account" $account
-    "command" (list "sh" "-c" $script "scale-down" .Release.Name (toString .Values.replicas))) }}
+{{ include "kahuna.script" (dict "root" . "name" "scale-down" "hook" "pre-upgrade,pre-rollback"
+    "arguments" (list (toString .Values.replicas))) }}
 ---
 {{- with .Values.backups }}
 {{- if .target }}

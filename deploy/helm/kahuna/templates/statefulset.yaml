@@ -74,7 +74,7 @@ spec:
             {{- if .Values.tls.optional }}
             - --tls-optional
             {{- end }}
-            {{- if .Values.users.rootPasswordSecret }}
+            {{- if include "kahuna.rootSecret" . }}
             - --root-password-file=/etc/kahuna/root/password
             {{- end }}
             {{- if .Values.backups.keySecret }}
