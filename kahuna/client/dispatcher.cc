@@ -608,7 +608,8 @@ void Dispatcher::attempt_failed(Operation& operation, const wire::Response& resp
   const Next next = judge(operation, code);
   if (next == Next::kFinish || operation.asks_a_node()) {
     const bool known = response.error() <= static_cast<uint8_t>(ErrorCode::kDenied);
-    Error error = operation.maybe_executed
+    // A replayed refusal is the stored outcome of the earlier attempt.
+    Error error = operation.maybe_executed && !response.replayed()
                       ? Error(ErrorCode::kUnknown, reason,
                               text + "; it may have happened: read before writing again")
                       : Error(known ? code : ErrorCode::kInvalid, reason, std::move(text));
