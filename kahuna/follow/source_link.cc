@@ -221,7 +221,7 @@ void SourceLink::begin_stream(uint64_t offset, uint64_t applied) {
 
 void SourceLink::acknowledge(uint64_t applied) {
   if (!status_) return;
-  // FAILOVER chooses the first replica that has every byte, and WAIT counts such replicas.
+  // FAILOVER chooses the first replica that has every byte.
   const uint64_t shown = std::max<uint64_t>(applied, 1) - 1;
   if (unsent_.empty()) send({"REPLCONF", "ACK", std::to_string(shown)});
   ack_timer_.start_after(kAckInterval, [this, applied] { acknowledge(applied); });

@@ -146,7 +146,7 @@ class Follow(unittest.TestCase):
         self.catch_up()
         before = state(self.node)
         for command in commands_in(
-            "SET text b; DEL text; INCR mark; APPEND text b; EXPIRE text 9; LPOP list; HSET hash a 2; RENAME text b;"
+            "SET text b; DEL text; INCR short; APPEND text b; EXPIRE text 9; LPOP list; HSET hash a 2; RENAME text b;"
             " MSET text b a/1 b b/1 b c/1 b; FLUSHDB"
         ):
             with self.subTest(command), self.assertRaisesRegex(ErrorReply, "^READONLY"):
@@ -191,7 +191,13 @@ class Follow(unittest.TestCase):
     def test_the_importer_counts_as_no_complete_replica(self) -> None:
         self.follow()
         self.catch_up()
-        self.assertEqual(self.redis("WAIT", 1, 2500), 0)
+
+        def bytes_behind() -> int:
+            _, offset, [(_, _, acknowledged)] = self.redis("ROLE")
+            return int(offset) - int(acknowledged)
+
+        until("the importer has acknowledged the mark", lambda: bytes_behind() <= 1)
+        self.assertGreaterEqual(bytes_behind(), 1)
 
     def test_the_importer_goes_on_after_redis_has_freed_its_backlog(self) -> None:
         self.redis("CONFIG", "SET", "repl-backlog-ttl", 1)
@@ -259,7 +265,7 @@ class Follow(unittest.TestCase):
             "word": "DEL word",
             "stream": "XACK stream g 1-5",
             "byte": "EXPIRE byte 1000",
-            "short": "SET short 300",
+            "short": "SET short 301",
             "packed": "APPEND packed z",
         }
         self.kahuna_import("--cut-over", "--force")

@@ -146,7 +146,7 @@ def restores(old):
     assert run("backup", "check", "saved").count(b" ok") == 2
 
     new = Nodes("new", 3)
-    run("restore", "saved", *new.target, "--skip-tokens", "100")
+    run("restore", "saved", *new.target, "--skip-tokens", "100", "--skip-sequences", "0")
     with new:
         assert new.content() == old.content()
         assert 3_000_000 < new.json("get", "mortal")["ttl_ms"] < 3_660_000
@@ -285,9 +285,9 @@ def nothing_repeats():
     assert b'repeat some: "invoices", "short".' in warning, warning
     with new:
         refusal = subprocess.run([PROGRAM, "seq", "next", "invoices", *new.connect], capture_output=True, check=False)
-        assert b"'kahuna seq alter invoices --next NUMBER'" in refusal.stderr and not refusal.stdout, refusal
+        assert b"'kahuna seq alter invoices --start NUMBER'" in refusal.stderr and not refusal.stdout, refusal
         assert int(new("seq", "next", "round")) == 1
-        new("seq", "alter", "invoices", "--next", "70")
+        new("seq", "alter", "invoices", "--start", "70")
         assert int(new("seq", "next", "invoices")) == 70
     for _ in range(3):  # each crash loses the ephemeral locks
         with new:

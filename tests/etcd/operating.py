@@ -260,11 +260,11 @@ class Operating(Case):
         self.assertIn("precious", self.cluster.cli("import", "good.db", "--dry-run"))
         self.assertEqual(content(self.k), {None: 1})
         pathlib.Path("bare.db").write_bytes(bare)
-        self.cluster.cli("import", "bare.db", "--keyspace", self.k.name)
+        self.cluster.cli("import", "bare.db", "--skip-hash-check", "--keyspace", self.k.name)
         self.assertEqual(content(self.k), content(source))
 
     @only_kahuna
-    def test_import_warns_that_the_database_of_a_killed_etcd_may_lack_writes(self) -> None:
+    def test_import_refuses_the_database_of_a_killed_etcd_without_a_flag(self) -> None:
         with EtcdCluster(etcd_program(), 1, flags=["--heartbeat-interval=20", "--election-timeout=200"]) as etcd:
             source = Caller([etcd.endpoints()])
             source.put("k")
@@ -285,7 +285,8 @@ class Operating(Case):
         pathlib.Path("short.db").write_bytes(
             bare.replace(bytes([8, 7, 16, 127]), bytes([8, 7, 16, 2]))
         )  # now it has 2 s
-        self.cluster.cli("import", "short.db", "--skip-hash-check", "--keyspace", (copy := self.cluster.keyspace()).name)
+        copy = self.cluster.keyspace()
+        self.cluster.cli("import", "short.db", "--skip-hash-check", "--keyspace", copy.name)
         with copy.watch(**ALL, start_revision=3) as watch:
             self.assertEqual(events(watch, 1), [{"type": "DELETE", "kv": {"key": "k", "mod_revision": 3}}])
 

@@ -206,7 +206,8 @@ TEST_P(Features, AreInTheBackup) {
   const std::string backup = release_.unpack("backup", "backup"), data = place_.path() + "/data";
   const Ran checked = run_kahuna({"backup", "check", backup});
   EXPECT_EQ(checked.status, 0) << checked.out << checked.err;
-  const Ran restored = run_kahuna({"restore", backup, "--data", data, "--keep-ttls"});
+  const Ran restored =
+      run_kahuna({"restore", backup, "--data", data, "--keep-ttls", "--skip-sequences", "0"});
   ASSERT_EQ(restored.status, 0) << restored.err;
   ASSERT_TRUE(
       start({"server", "--name", "n1", "--listen", "127.0.0.1:2073", "--data", data, "--founders",

@@ -461,9 +461,10 @@ class Rights(Secured):
         client = self.redis()
         self.assertIn("+OK", client.record("AUTH", token))
         self.assertIn("short (until 20", self.root("user", "list"))
-        until("the token has expired", lambda: "token has expired" in client.record("GET", "app/a"))
+        until("the token has expired", lambda: "token has expired" in str(client.record("GET", "app/a")))
         for secret, status in (token, 401), (lasting, 200):
-            self.assertEqual(self.open(None, "GET", "/metrics", None, {"authorization": f"Bearer {secret}"}).status, status)
+            bearer = {"authorization": f"Bearer {secret}"}
+            self.assertEqual(self.open(None, "GET", "/metrics", None, bearer).status, status)
 
     def test_acts_on_the_data_of_others_are_audited(self):
         self.root("lock", "app/taken", "--ttl", "5m")
@@ -471,15 +472,15 @@ class Rights(Secured):
         lease = self.root("lease", "grant", "5m").strip()
         for action, words in [
             ("lock-broken", "unlock app/taken --force"),
-            ("sequence-altered", "seq alter app/doomed --next 5"),
+            ("sequence-altered", "seq alter app/doomed --start 5"),
             ("sequence-deleted", "seq delete app/doomed"),
             ("lease-revoked", f"lease revoke {lease}"),
             ("export", "export app/none/"),
             ("prefix-deleted", "delete --prefix app/none/"),
         ]:
             with self.subTest(words), self.audited(f"action={action} user=keeper"):
-                self.kahuna("keeper", *words.split())
-        with self.audited("action=connection-closed user=root"):
+                self.assertEqual(self.kahuna("keeper", *words.split()).returncode, 0)
+        with self.audited("text=\"client|kill 'ID' '999999999'"):
             self.redis("root").record("CLIENT", "KILL", "ID", "999999999")
 
     def test_a_prefix_is_audited_on_request(self):
@@ -488,9 +489,9 @@ class Rights(Secured):
         signed_in = "--user", "root", "--password-file", "password", "--timeout=60", "--endpoints", node.address()
         for words in "put open/a 1", "put pay/ada 1", "get pay/ada", "list h":
             run(PROGRAM, *words.split(), *signed_in, check=False)
-        for line in "action=write user=root.*key 'pay/ada'", "action=read .*key 'pay/ada'", "action=read .*begin with 'h'":
-            node.until(line, lambda line=line: re.search(line, node.log()))
-        self.assertNotIn("open/a", node.log())
+        for line in "=write user=root.*key 'pay/ada'", "=read .*key 'pay/ada'", "=read .*begin with 'h'":
+            node.until(line, lambda line=line: re.search(line, read("audit")))
+        self.assertNotIn("open/a", read("audit"))
 
     def test_a_new_keyspace_has_no_grants_of_a_deleted_one(self):
         self.root("role", "add", "tenant")

@@ -37,7 +37,7 @@ class Founder : public Verb {
     syntax.option("--skip-sequences", numbers_,
                   "numbers that every sequence skips, since the old cluster may have issued later "
                   "ones (none: "
-                  "each sequence refuses until 'kahuna seq alter --next')");
+                  "each sequence refuses until 'kahuna seq alter --start')");
     syntax.option("--skip-tokens", tokens_,
                   "fencing tokens to skip at least; they jump ahead without it too");
   }
@@ -120,7 +120,8 @@ class Founder : public Verb {
       console::print_error(
           "kahuna: warning: these sequences refuse to give numbers, since they might repeat some: "
           "{}. "
-          "Run 'kahuna seq alter NAME --next NUMBER' for each, or write the new cluster again with "
+          "Run 'kahuna seq alter NAME --start NUMBER' for each, or write the new cluster again "
+          "with "
           "--skip-sequences N\n",
           names_of(founded.repeating_sequences, kNamesShown));
     if (!founded.exhausted_sequences.empty())

@@ -220,8 +220,7 @@ void ServerVerb::declare_security(Syntax& syntax) {
        "file with a second password of root, while clients change over");
   file("--audit-log", given.audit_log, "file to which the audit log is appended (none: stderr)");
   syntax.option("--audit-prefix", given.audit_prefixes,
-                "PREFIX,… whose reads and writes the audit log records (none: no such lines)",
-                Takes::kTextOrNone);
+                "PREFIX,… whose reads and writes the audit log records (none: no such lines)");
   syntax.option("--insecure", given.is_insecure,
                 "start although other machines can use a port without credentials");
 }

@@ -55,8 +55,6 @@ Result<> check_permission(node::Caller& caller, const Command& command, Args arg
   };
   if (permission && administers)
     permission = caller.may_administer(action(2));
-  else if (permission && command.name == "client|kill")
-    caller.note("connection-closed", action(3));
   else if (permission && command.name.starts_with("flush"))
     caller.note("prefix-deleted", action(0));
   if (!permission && permission.error().code == ErrorCode::kDenied && command.name == "scan")

@@ -49,7 +49,7 @@ std::string unconfirmed_text(std::string_view key, int64_t next) {
       });
   return "the sequence was restored, and clients may have got numbers from " +
          std::to_string(next) + " on; choose its next number with 'kahuna seq alter " +
-         std::string(is_word ? name : "NAME") + " --next NUMBER'";
+         std::string(is_word ? name : "NAME") + " --start NUMBER'";
 }
 
 std::string kept_values(const SequenceValues& values, Revision created) {
