@@ -108,7 +108,8 @@ class Dotnet(unittest.TestCase):
         done = self.new.run("import", ",".join(urls), "jobs/", check=False)
         self.assertEqual((done.returncode, done.stdout.split(",")[0]), (1, "3 written"))
         self.assertRegex(done.stderr, '(?s)further buckets may be missing.*"jobs/".*--buckets-complete')
-        self.assertTrue(self.new.json("import", ",".join(urls), "jobs/", "jobs/deep/", "--buckets-complete")["complete"])
+        said = self.new.json("import", ",".join(urls), "jobs/", "jobs/deep/", "--buckets-complete")
+        self.assertTrue(said["complete"])
         exported = [json.loads(line)["key"] for line in self.new.run("export").stdout.splitlines()]
         self.assertEqual(sorted(exported), ["jobs/1", "jobs/2", "jobs/3", "jobs/deep/1"])
 

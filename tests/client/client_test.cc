@@ -342,6 +342,20 @@ TEST_F(ClientTest, TooOldAtFirstStartsAfreshWithANewBirth) {
   EXPECT_EQ(node(1).asked[1].operation.birth, Watermark(500));
 }
 
+TEST_F(ClientTest, OnlyAReplayedRefusalSettlesAnUnknownAttempt) {
+  Told refusal = refuse(ErrorCode::kInvalid);
+  node(1).script = [&](const Asked&) {
+    return asked() % 2 == 1 ? refuse(ErrorCode::kUnknown) : refusal;
+  };
+  start_on_one();
+  for (const ErrorCode expected : {ErrorCode::kUnknown, ErrorCode::kInvalid}) {
+    auto done = set("k");
+    world_.advance(1_s);
+    EXPECT_EQ(code(done), expected);
+    refusal.replayed = true;
+  }
+}
+
 TEST_F(ClientTest, TooOldAfterAnUnknownAttemptIsUnknown) {
   node(1).script = [this](const Asked&) {
     return asked() == 1 ? refuse(ErrorCode::kUnknown) : refuse(ErrorCode::kTooOld, 500);

@@ -469,6 +469,7 @@ class Rights(Secured):
     def test_acts_on_the_data_of_others_are_audited(self):
         self.root("lock", "app/taken", "--ttl", "5m")
         self.root("seq", "create", "app/doomed")
+        self.root("put", "app/gone/1", "1")
         lease = self.root("lease", "grant", "5m").strip()
         for action, words in [
             ("lock-broken", "unlock app/taken --force"),
@@ -476,11 +477,11 @@ class Rights(Secured):
             ("sequence-deleted", "seq delete app/doomed"),
             ("lease-revoked", f"lease revoke {lease}"),
             ("export", "export app/none/"),
-            ("prefix-deleted", "delete --prefix app/none/"),
+            ("prefix-deleted", "delete --prefix app/gone/"),
         ]:
             with self.subTest(words), self.audited(f"action={action} user=keeper"):
                 self.assertEqual(self.kahuna("keeper", *words.split()).returncode, 0)
-        with self.audited("text=\"client|kill 'ID' '999999999'"):
+        with self.audited("text=\"client|kill 'KILL' 'ID'"):
             self.redis("root").record("CLIENT", "KILL", "ID", "999999999")
 
     def test_a_prefix_is_audited_on_request(self):

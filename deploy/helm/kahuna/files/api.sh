@@ -1,5 +1,5 @@
-# The beginning of each Job's script.
-set -eu
+# shellcheck shell=sh
+# Functions that precede each Job's script.
 
 # api PATH [OPTION...]: calls the API server with the Job's service account. Prints the answer without white space, and
 # then its status code. The options are curl's.
@@ -24,4 +24,9 @@ exists() {
   exit 1
 }
 
-scale=/apis/apps/v1/namespaces/$NAMESPACE/statefulsets/$1/scale
+# pods_of NAME: prints the size of that StatefulSet, or nothing if there is none.
+pods_of() {
+  exists "/apis/apps/v1/namespaces/$NAMESPACE/statefulsets/$1/scale" || return 0
+  pods=$(echo "$answer" | sed -n 's/.*"spec":{"replicas":\([0-9]*\).*/\1/p')
+  echo "${pods:-0}"
+}

@@ -1,7 +1,8 @@
+# shellcheck shell=sh
 # scale-down.sh NAME REPLICAS: removes the members NAME-24 down to NAME-REPLICAS, one at a time.
 # It ends at once unless the StatefulSet NAME has more pods, so it delays neither a repair nor a first installation.
-exists "$scale" || exit 0
-running=$(echo "$answer" | sed -n 's/.*"spec":{"replicas":\([0-9]*\).*/\1/p')
+set -eu
+running=$(pods_of "$1")
 [ "${running:-0}" -gt "$2" ] || exit 0
 
 state_of() {

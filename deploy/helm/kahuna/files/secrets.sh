@@ -1,6 +1,8 @@
+# shellcheck shell=sh
 # secrets.sh NAME REFUSAL DNS_NAMES KIND...: creates each missing Secret NAME-KIND, where a kind is root or tls.
 # Only a new cluster gets them. A running cluster would lose its clients by a new password or CA, so the script then
 # prints REFUSAL and fails.
+set -eu
 name=$1 refusal=$2 dns_names=$3
 shift 3
 secrets=/api/v1/namespaces/$NAMESPACE/secrets
@@ -27,7 +29,8 @@ tls_data() {
 
 for kind; do
   if exists "$secrets/$name-$kind"; then continue; fi
-  if exists "$scale"; then
+  running=$(pods_of "$name")
+  if [ -n "$running" ]; then
     echo "$refusal" >&2
     exit 1
   fi
