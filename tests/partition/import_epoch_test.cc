@@ -1,4 +1,4 @@
-// Who may write a key while an import follows it (HLD4 of format/held_keys.h).
+// Only the present importer writes a followed key (HLD4 of format/held_keys.h).
 #include "kahuna/partition/state/import_epoch.h"
 
 #include <gtest/gtest.h>
