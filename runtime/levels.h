@@ -71,6 +71,8 @@ inline constexpr SemanticLevel kCreatorMarkLevel{13};    // a key's creator sets
 inline constexpr SemanticLevel kListingReadsLevel{13};   // a commit validates Redis' listings
 inline constexpr SemanticLevel kImportEpochLevel{13};    // only the importer writes its keys
 inline constexpr SemanticLevel kTokenExpiryLevel{13};    // a user's token may expire
+inline constexpr SemanticLevel kTokenFloorLevel{13};     // an import raises the fencing tokens
+inline constexpr SemanticLevel kBcryptLevel{13};         // accounts of keyspaces have etcd's hashes
 inline constexpr SemanticLevel kMemberNumbersLevel{13};  // each member has a number of its own
 
 }  // namespace kahuna

@@ -2,6 +2,7 @@
 """`kahuna import URL PREFIX`. The source is a cluster with the routes of Kahuna for .NET, or a mock for its sequences."""
 
 import http.server
+import itertools
 import json
 import os
 import pathlib
@@ -112,6 +113,27 @@ class Dotnet(unittest.TestCase):
         self.assertTrue(said["complete"])
         exported = [json.loads(line)["key"] for line in self.new.run("export").stdout.splitlines()]
         self.assertEqual(sorted(exported), ["jobs/1", "jobs/2", "jobs/3", "jobs/deep/1"])
+
+    def test_fencing_tokens_go_on_above_those_of_the_source(self) -> None:
+        def tokens(cluster: Cluster, names: str) -> list[int]:
+            taken = []
+            for name, kind in itertools.product(names, ([], ["--ephemeral"])):
+                taken.append(cluster.json("lock", name, "--owner", "ada", *kind)["token"])
+                cluster.run("unlock", name, "--owner", "ada", *kind)
+            return taken
+
+        old = self.enterContext(Cluster(PROGRAM, 1, protocols=["http"], flags=["--partitions", 2]))
+        before = [tokens(old, "abcd") for _ in range(3)][-1]
+        tokens(self.new, "ab")  # a rehearsal has used these locks
+        self.new.run("import", f"http://127.0.0.1:{old.ports('http')[0]}", "orders/", "--buckets-complete")
+        for _ in range(2):
+            after = tokens(self.new, "abcd")
+            self.assertTrue(all(earlier < later < 2**53 for earlier, later in zip(before, after, strict=True)), after)
+            before = after
+            self.new.kill()  # it loses the ephemeral locks
+            self.new.start()
+        self.new.run("keyspace", "create", "fresh")
+        self.assertEqual(self.new.json("keyspace", "list")["keyspaces"][0]["revision"], 1)
 
     def test_sequences_go_on_and_never_go_back(self) -> None:
         sequences = {

@@ -210,7 +210,7 @@ TEST(StateMachineFormat, ReadsAStateWithoutLogTimeAndNoNewerOne) {
   make_state_value({Watermark(5), Watermark(3), LogTime(77)}, value);
   EXPECT_EQ(*opens(value), LogTime(77));
   EXPECT_EQ(*opens('\1' + value.substr(1, 16)), LogTime(0));
-  EXPECT_EQ(opens('\7' + value.substr(1)).error().code, ErrorCode::kVersion);
+  EXPECT_EQ(opens('\10' + value.substr(1)).error().code, ErrorCode::kVersion);
   EXPECT_EQ(opens('\1' + value.substr(1)).error().code, ErrorCode::kDamaged);
   EXPECT_EQ(opens(value.substr(0, 17)).error().code, ErrorCode::kDamaged);
   make_state_value({Watermark(5), Watermark(3), LogTime(UINT64_MAX)}, value);

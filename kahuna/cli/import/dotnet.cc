@@ -9,8 +9,10 @@
 #include "kahuna/client/sequences.h"
 #include "kahuna/console/output.h"
 #include "kahuna/console/progress.h"
+#include "kahuna/importer/token_floor.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/state/state_machine.h"
+#include "runtime/level_refusal.h"
 
 namespace kahuna::cli {
 namespace {
@@ -26,7 +28,7 @@ class DotnetImport {
   Result<> run() {
     if (!options_.is_dry) {
       client_ = make_client(world_, connect_);
-      RETURN_IF_ERROR(cluster_level(world_, *client_));
+      ASSIGN_OR_RETURN(level_, cluster_level(world_, *client_));
       announce_to_audit_log(world_, *client_, "import from " + options_.url);
     }
     has_cluster_ = true;
@@ -38,7 +40,7 @@ class DotnetImport {
     for (const std::string& prefix : options_.prefixes) RETURN_IF_ERROR(copy_prefix(prefix));
     if (options_.copies_sequences)
       RETURN_IF_ERROR(each_page(std::string(kDotnetSequences), &DotnetImport::copy_sequences));
-    return {};
+    return options_.is_dry ? Result<>() : raise_tokens();
   }
 
   int report(const Result<>& done) const {
@@ -68,6 +70,21 @@ class DotnetImport {
 
  private:
   using Copy = Result<> (DotnetImport::*)(std::vector<std::string> names);
+
+  // The source lists no locks, so all tokens rise.
+  Result<> raise_tokens() {
+    const auto raise = [this](Suspend s) { return importer::raise_token_floor(s, *client_); };
+    Result<> raised = level_ >= kTokenFloorLevel
+                          ? in_fiber(world_, raise)
+                          : fail(level_refusal("all members need this version"));
+    using enum ErrorCode;
+    if (raised) return {};
+    if (const ErrorCode code = raised.error().code;
+        code != kVersion && code != kDenied && code != kUnauthenticated)
+      return raised;
+    leave_out("the fencing tokens, which may now repeat the source's", raised.error().text);
+    return {};
+  }
 
   // Only the scan discovers buckets, and its reply does not show whether it was cut.
   Result<> copy_prefix(const std::string& prefix) {
@@ -219,6 +236,7 @@ class DotnetImport {
   const std::vector<DotnetSource> nodes_;
   std::shared_ptr<client::Client> client_;
   std::set<std::string> copied_, buckets_;
+  SemanticLevel level_;
   bool has_cluster_ = false;
   uint64_t written_ = 0, skipped_ = 0, sequences_ = 0, left_out_ = 0;
 };

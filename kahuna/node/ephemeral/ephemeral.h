@@ -52,6 +52,7 @@ class Ephemeral {
 
   Result<ReadAnswer> serve(const ReadRequest& request);
   void set_level(SemanticLevel level) { level_ = level; }
+  void set_token_floor(Revision floor) { state_.share_token_floor(floor); }
   Timestamp last_version() const { return state_.last_version(); }
   // No later write draws a lower version.
   void observe(Timestamp version);

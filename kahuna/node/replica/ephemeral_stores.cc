@@ -94,6 +94,7 @@ std::optional<Result<ReadAnswer>> EphemeralStores::execute(Group& group, ReadReq
     intents_alarm_.within(kIntentsInterval);
   if (groups_.level_of(group) < kSpacingLevel) return store.serve(request);
   store.set_level(groups_.level_of(group));
+  store.set_token_floor(group.state.token_floor());
   if (groups_.level_of(group) >= kUniqueVersionsLevel) {
     if (!draw_version(group, request)) return std::nullopt;
     return store.serve(request);

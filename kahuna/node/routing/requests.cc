@@ -20,7 +20,7 @@ Result<> validate(const Request& request) {
   const partition::CommandKind kind = request.kind();
   const partition::Kind* known = partition::find_kind(kind);
   const bool of_nodes = request.forwarded || request.own;
-  if (known && (known->is_of_nodes ? !of_nodes : known->is_inner))
+  if (known && (known->is_of_nodes ? !of_nodes : known->is_inner && !known->is_of_operators))
     return fail(ErrorCode::kInvalid, "this kind of request is for the cluster's own use");
   if (!known)
     return fail(ErrorCode::kVersion, Reason::kUnknownKind,

@@ -208,7 +208,7 @@ Result<DumpPage> dump_page(StateMachine& machine, const DumpRequest& request, Ti
                 .is_whole = !request.since || state.purged > request.since ||
                             (!request.history && FAULT_POINT(backup_page_is_whole)),
                 .log_time = machine.key_time(state.log_time),
-                .first_token = state.first_token,
+                .first_token = std::max(state.first_token, state.token_floor),
                 .ephemeral_begins = state.ephemeral_begins,
                 .partition = state.descriptor.id};
   if (page.partition == PartitionId(0)) RETURN_IF_ERROR(add_settings(machine, page));

@@ -194,7 +194,8 @@ Result<Reply> apply_lock(const CommandView& command, Change& change) {
     return Reply{.outcome = Outcome::kUnfit,
                  .revision = found->revision,
                  .body = "a lock is shared by 1000 owners at most"};
-  const Revision token = change.next_revision(change.position(), *found);
+  const Revision token =
+      std::max(change.next_revision(change.position(), *found), change.token_floor());
   holders.push_back({.owner = std::string(view_of(wanted.owner())),
                      .about = std::string(view_of(wanted.about())),
                      .token = token,

@@ -2,7 +2,7 @@
 // is alive while the lock is held, and its value lists the holders.
 //
 //   X1 the record's revision is the newest fencing token. Only a new holder raises it. A release
-//      keeps it, so the next token is one higher;
+//      keeps it, so the next token is one higher, unless that lies below the partition's floor;
 //   X2 a free lock's tombstone is purged after a day. Unknown locks start above all purged tokens;
 //   X3 a hold is measured in log time, so it may end later than agreed, but never earlier;
 //   X4 a waiting request is checked again against the applied state whenever the lock may be free.

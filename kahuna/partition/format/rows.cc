@@ -16,7 +16,8 @@ namespace {
 using engine::RowKind;
 
 constexpr char kFormat = 1, kRecordFormat = 2, kOperationsFormat = 2, kStateFormat = 3, kVacantFormat = 2;
-constexpr char kAgesFormat = 4, kDowntimeFormat = 5, kImportFormat = 6;  // of the state
+constexpr char kAgesFormat = 4, kDowntimeFormat = 5, kImportFormat = 6,
+               kTokenFloorFormat = 7;  // of the state
 constexpr size_t kIdBytes = 8 + 8, kAgeBytes = 8 + 8;
 // Of records.
 constexpr char kTombstoneFlag = 1, kDeadlineFlag = 2, kLeaseFlag = 4, kTypeFlag = 8,
@@ -25,9 +26,9 @@ constexpr size_t kRecordValueHeader = 1 + 1 + 8;
 constexpr size_t kOperationsRow = 1 + 8 + 8;
 // Up to and with the outcome, in formats 1 and 2.
 constexpr size_t kOperationBytes = 8 + 8 + 8 + 8 + 8 + 1, kOperationBytes2 = kOperationBytes + 8;
-// Of the state's formats 1 to 5.
+// Of the state's formats 1 to 7.
 constexpr uint64_t kLeftBit = uint64_t{1} << 63;
-constexpr std::array<size_t, 6> kStateValue{1 + 2 * 8, 1 + 3 * 8, 1 + 5 * 8,
+constexpr std::array<size_t, 7> kStateValue{1 + 2 * 8, 1 + 3 * 8, 1 + 5 * 8, 1 + 5 * 8,
                                             1 + 5 * 8, 1 + 5 * 8, 1 + 5 * 8};
 constexpr size_t kInstallValueHeader = 1 + 4 * 8;
 constexpr size_t kDescriptorValueHeader = 1 + 2 * 8;
@@ -254,11 +255,17 @@ void make_state_value(const StateRow& state, std::string& value) {
   append_little(value, static_cast<uint64_t>(state.first_token.value()));
   append_little(value, state.ephemeral_begins | (state.ephemeral_left ? kLeftBit : 0));
   append_little(value, state.purged.value());
-  if (state.import_epoch != 0) append_little(value, state.import_epoch);
-  if (state.import_epoch != 0 || (state.level >= kDowntimeLevel && !state.downtime.empty())) {
-    value[0] = state.import_epoch != 0 ? kImportFormat : kDowntimeFormat;
-    state.downtime.append_to(value);
-  }
+  // An ephemeral store may have its partition's floor before it has the level.
+  if (state.token_floor.value() != 0 && state.level >= kTokenFloorLevel)
+    value[0] = kTokenFloorFormat;
+  else if (state.import_epoch != 0)
+    value[0] = kImportFormat;
+  else if (state.level >= kDowntimeLevel && !state.downtime.empty())
+    value[0] = kDowntimeFormat;
+  if (value[0] >= kImportFormat) append_little(value, state.import_epoch);
+  if (value[0] >= kTokenFloorFormat)
+    append_little(value, static_cast<uint64_t>(state.token_floor.value()));
+  if (value[0] >= kDowntimeFormat) state.downtime.append_to(value);
   for (const ReplyAges::Step& step : state.ages.steps)
     append_all(value, step.first.value(), step.deadline.value());
 }
@@ -403,7 +410,7 @@ bool is_newer_state_value(std::string_view value, SemanticLevel known) {
   const int format = known <= kFirstSemanticLevel ? kStateFormat - 1
                      : known < kKeptRepliesLevel  ? kStateFormat
                      : known < kDowntimeLevel     ? kAgesFormat
-                                                  : kImportFormat;
+                                                  : kTokenFloorFormat;
   return !value.empty() && uint8_t(value[0]) > format;
 }
 
@@ -413,12 +420,14 @@ std::optional<StateRow> read_state_value(std::string_view value) {
   const size_t least = kStateValue[format - 1];
   ReplyAges ages;
   std::optional<Downtime> downtime = Downtime();
-  uint64_t import_epoch = 0;
+  uint64_t import_epoch = 0, token_floor = 0;
   if (format >= kAgesFormat) {
-    const size_t fixed = least + 24, epoch_bytes = format == kImportFormat ? 8 : 0;
-    if (value.size() < fixed + epoch_bytes) return std::nullopt;
-    if (epoch_bytes > 0) import_epoch = read_little(value, fixed);
-    std::string_view rest = value.substr(fixed + epoch_bytes);
+    const size_t fixed = least + 24;
+    const size_t added = (format >= kImportFormat ? 8 : 0) + (format >= kTokenFloorFormat ? 8 : 0);
+    if (value.size() < fixed + added) return std::nullopt;
+    if (format >= kImportFormat) import_epoch = read_little(value, fixed);
+    if (format >= kTokenFloorFormat) token_floor = read_little(value, fixed + 8);
+    std::string_view rest = value.substr(fixed + added);
     if (format >= kDowntimeFormat) downtime = Downtime::take_from(rest);
     if (!downtime || rest.size() % kAgeBytes != 0) return std::nullopt;
     for (size_t at = 0; at < rest.size(); at += kAgeBytes)
@@ -432,6 +441,7 @@ std::optional<StateRow> read_state_value(std::string_view value) {
   state.ages = std::move(ages);
   state.downtime = *std::move(downtime);
   state.import_epoch = import_epoch;
+  state.token_floor = Revision(static_cast<int64_t>(token_floor));
   if (format >= 2) state.log_time = LogTime(read_little(value, 17));
   state.version = Timestamp(state.last.value());  // which were the versions
   if (format >= 3) {

@@ -31,7 +31,8 @@
 //                 u64 · first token u64 of locks · ephemeral halves begun u64, whose highest bit says that the last one was left to the next leader, highest version of a deleted key that was forgotten u64, all three absent when 0; format 2 ends with the log time, format 1
 //                 before it. Format 4, from level 12 on, has all these numbers, and then first stamp u64 ·
 //                 deadline u64 for each step of reply_ages.h. Format 5, from level 13 on, has the bytes of
-//                 downtime.h before these steps, unless they would be empty
+//                 downtime.h before these steps, unless they would be empty. Format 6 has the import epoch u64
+//                 before these bytes, and format 7 the token floor u64 behind that epoch
 //   members    31 · partition id 8; absent until they change for the first time
 //              -> the payload of the last entry that changed them (raft/configuration.h)
 //   descriptor 32 · partition id 8; absent while the partition owns what it was founded with, and has
@@ -109,6 +110,7 @@ struct StateRow {
   ReplyAges ages;
   Downtime downtime = {};
   uint64_t import_epoch = 0;  // held_keys.h
+  Revision token_floor{0};    // state/token_floor.h
   friend bool operator==(const StateRow&, const StateRow&) = default;
 };
 

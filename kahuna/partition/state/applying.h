@@ -41,6 +41,14 @@ class StateMachine::Applying final : public Change {
   void raise_import_epoch(uint64_t epoch) override {
     state_.import_epoch = std::max(state_.import_epoch, epoch);
   }
+  Revision token_floor() const override { return state_.token_floor; }
+  void raise_token_floor(Revision floor) override {
+    state_.token_floor = std::max(state_.token_floor, floor);
+    // The next ephemeral store must begin above the tokens that the present one gives from now on.
+    state_.ephemeral_begins =
+        std::max(state_.ephemeral_begins, static_cast<uint64_t>(floor.next().value()));
+  }
+  const std::string& range_end() const override { return state_.descriptor.end; }
   Term term() const override { return entry_.term; }
   SemanticLevel level() const override { return state_.level; }
   void keep_earlier_writes() override { ++ordinal_; }

@@ -67,6 +67,10 @@ class Change {
   // format/held_keys.h.
   virtual uint64_t import_epoch() const = 0;
   virtual void raise_import_epoch(uint64_t epoch) = 0;
+  // token_floor.h.
+  virtual Revision token_floor() const = 0;
+  virtual void raise_token_floor(Revision floor) = 0;
+  virtual const std::string& range_end() const = 0;  // of the partition; empty: it is the last
   // --- transactions ---
   virtual Transactions& transactions() = 0;
   // The recorded reply of an operation, if any; and whether it may have run without a record.

@@ -18,6 +18,7 @@
 #include "kahuna/partition/state/joined_strings.h"
 #include "kahuna/partition/state/keyspaces.h"
 #include "kahuna/partition/state/split_merge.h"
+#include "kahuna/partition/state/token_floor.h"
 #include "kahuna/partition/state/usage.h"
 #include "runtime/check.h"
 #include "schemas/body.h"
@@ -540,6 +541,18 @@ constexpr std::array kKinds{
          .checks_itself = true,
          .is_of_nodes = true,
          .reach = reach_of_walk<decode_epoch_raise>,
+         .keys = KeyPlace::kNone},
+    Kind{.number = kTokenFloor,
+         .name = "token-floor",
+         .permission = Permission::kAdmin,
+         .level = kTokenFloorLevel,
+         .validate = validate_floor_raise,
+         .apply = apply_floor_raise,
+         .is_inner = true,
+         .is_of_operators = true,
+         .is_durable = true,
+         .checks_itself = true,
+         .reach = reach_of_walk<decode_floor_raise>,
          .keys = KeyPlace::kNone},
     Kind{.number = kEvict,
          .name = "evict",

@@ -127,8 +127,10 @@ struct Kind {
   void (*prefetch)(const CommandView& command, StateMachine& state) = nullptr;
   // The prefix of its keys; empty: they are user keys.
   std::string_view names = {};
-  // A leader's own command to its partition. It names no key, and is not deduplicated. No client may send it.
+  // A leader's own command to its partition. It names no key, and is not deduplicated. No client may send it,
+  // unless it is of operators.
   bool is_inner = false;
+  bool is_of_operators = false;
   // Ephemeral keys and locks do not support it.
   bool is_durable = false;
   // The command itself checks for an earlier execution of its operation, chooses the outcome to remember, and

@@ -62,6 +62,7 @@ struct StateMachine::State {
   Timestamp version;                 // highest drawn; before level 3 it equals `last`
   Timestamp horizon, saved_horizon;  // as in the header
   Revision first_token;              // of locks (lock.h), or of all keys
+  Revision token_floor{0};           // token_floor.h
   uint64_t ephemeral_begins = 0;
   raft::LogPosition ephemeral_begin;
   bool ephemeral_left = false;   // the former leader logged a complete store
@@ -134,8 +135,8 @@ struct StateMachine::State {
   // All but the records, with the newest so many stored replies (state_hash.cc).
   void digest_bookkeeping(Hash128& hash, size_t replies) const;
   StateRow state_now() const {
-    return {last,           floor,  log_time, level,    version,     first_token, ephemeral_begins,
-            ephemeral_left, purged, ages,     downtime, import_epoch};
+    return {last,           floor,  log_time, level,    version,      first_token, ephemeral_begins,
+            ephemeral_left, purged, ages,     downtime, import_epoch, token_floor};
   }
 
   // Stored replies (state_replies.cc).

@@ -65,6 +65,7 @@ void StateMachine::State::digest_bookkeeping(Hash128& hash, size_t replies) cons
     hash.add(as_bytes(bytes));
   }
   if (import_epoch != 0) hash.add(import_epoch);
+  if (token_floor.value() != 0) hash.add(static_cast<uint64_t>(token_floor.value()));
   transactions.digest(hash);
   if (!merges.empty()) hash.add(as_bytes(encode_merges(merges)));
 }

@@ -63,6 +63,7 @@ Result<> StateMachine::State::load(const OperationTable* inherited) {
     ages = state->ages;
     downtime = state->downtime;
     import_epoch = state->import_epoch;
+    token_floor = state->token_floor;
   }
   ASSIGN_OR_RETURN(found, engine.get(make_horizon_row(descriptor.id), value));
   if (found) {
@@ -427,6 +428,12 @@ LogTime StateMachine::log_time() const {
 }
 const Downtime& StateMachine::downtime() const {
   return state_->downtime;
+}
+Revision StateMachine::token_floor() const {
+  return state_->token_floor;
+}
+void StateMachine::share_token_floor(Revision floor) {
+  state_->token_floor = floor;
 }
 void StateMachine::share_downtime(uint64_t total_ms) {
   state_->downtime.total_ms = total_ms;

@@ -301,6 +301,9 @@ class StateMachine {
   LogTime key_time(LogTime at) const { return downtime().key_time(at); }
   // Gives an ephemeral store the key time of its partition.
   void share_downtime(uint64_t total_ms);
+  Revision token_floor() const;  // token_floor.h
+  // Gives an ephemeral store the token floor of its partition.
+  void share_token_floor(Revision floor);
   // The highest of all commands applied: rows are written in the format of that level, so that
   // every member can read them.
   SemanticLevel level() const;

@@ -167,6 +167,7 @@ void StateMachine::State::absorb(const split_merge::Content& content, const Desc
   purged = std::max(purged, theirs.purged);
   first_token = std::max(first_token, theirs.first_token);
   import_epoch = std::max(import_epoch, theirs.import_epoch);
+  token_floor = std::max(token_floor, theirs.token_floor);
   // New ephemeral keys and locks begin above the revisions that both stores have issued.
   if (theirs.ephemeral_begins > 0)
     ephemeral_begins =
