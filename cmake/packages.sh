@@ -7,7 +7,7 @@ tool_packages=('g\+\+' cmake ninja-build ccache mold pkgconf git flatbuffers-com
 library_packages=('libboost-context1\.(8[1-9]|9[0-9])-dev' librocksdb-dev libflatbuffers-dev libgtest-dev libgmock-dev
   librapidcheck-dev libbenchmark-dev liburing-dev libfmt-dev libtomlplusplus-dev libxxhash-dev libisal-dev libssl-dev
   libnghttp2-dev libedit-dev libsystemd-dev libmimalloc-dev 'liblua5\.1-0-dev' libzstd-dev zlib1g-dev
-  libexpat1-dev liblzf-dev 'libcurl4-(openssl|gnutls)-dev')
+  libexpat1-dev liblzf-dev libcrypt-dev 'libcurl4-(openssl|gnutls)-dev')
 clang_packages=(clang-19 libclang-rt-19-dev lld-19 llvm-19)
 format_packages=(clang-format-22 python3 python3-pip npm)  # tests/lint says why this release
 lint_packages=("${format_packages[@]}" clang-tidy-22 shellcheck)

@@ -36,5 +36,5 @@ the client, an embeddable node, Raft, actors and the simulator.")
 string(JOIN ", " CPACK_DEBIAN_LIBRARY_PACKAGE_DEPENDS libboost${Boost_VERSION_MAJOR}.${Boost_VERSION_MINOR}-dev
        libboost-context${Boost_VERSION_MAJOR}.${Boost_VERSION_MINOR}-dev librocksdb-dev
        libflatbuffers-dev flatbuffers-compiler libfmt-dev libssl-dev liburing-dev libnghttp2-dev libisal-dev
-       libzstd-dev zlib1g-dev libexpat1-dev liblzf-dev liblua5.1-0-dev libxxhash-dev pkg-config)
+       libzstd-dev zlib1g-dev libexpat1-dev liblzf-dev libcrypt-dev liblua5.1-0-dev libxxhash-dev pkg-config)
 include(CPack)

@@ -1,5 +1,5 @@
 # The command line's verbs. May include: runtime, schemas, net's codecs, client.
-kahuna_library(kahuna_cli SUBFOLDERS DEPENDS kahuna_keyspace kahuna_collections kahuna_access kahuna_placement kahuna_console kahuna_runtime kahuna_codec kahuna_grpc kahuna_protocol_clients kahuna_client kahuna_script
+kahuna_library(kahuna_cli SUBFOLDERS DEPENDS kahuna_keyspace kahuna_collections kahuna_access kahuna_accounts kahuna_placement kahuna_console kahuna_runtime kahuna_codec kahuna_grpc kahuna_protocol_clients kahuna_client kahuna_script
   kahuna_schemas fmt::fmt PkgConfig::edit ZLIB::ZLIB kahuna_follow kahuna_importer kahuna_rdb kahuna_undo kahuna_backup kahuna_node kahuna_partition
   UNITS output+arguments+calls+server+bench verbs+shell+data+import COLD verbs+shell+data+import)
 # CLI11 and toml++ throw and warn inside; each is used by one file.

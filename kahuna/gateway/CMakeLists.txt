@@ -1,5 +1,5 @@
 # The frontends. docs/layering.txt says what each folder may include.
-kahuna_library(kahuna_gateway SUBFOLDERS DEPENDS kahuna_grpc kahuna_http kahuna_text kahuna_keyspace kahuna_collections kahuna_access kahuna_placement kahuna_node kahuna_partition kahuna_journal kahuna_raft kahuna_engine kahuna_codec
+kahuna_library(kahuna_gateway SUBFOLDERS DEPENDS kahuna_grpc kahuna_http kahuna_text kahuna_keyspace kahuna_collections kahuna_access kahuna_accounts kahuna_placement kahuna_node kahuna_partition kahuna_journal kahuna_raft kahuna_engine kahuna_codec
                kahuna_runtime kahuna_schemas flatbuffers::flatbuffers PkgConfig::nghttp2 PkgConfig::lua kahuna_follow kahuna_rdb kahuna_backup kahuna_client kahuna_txn
                UNITS compat+rest+grpc etcd+codec+server+operators+native+backups+routes redis+protocol+commands+cluster+pubsub+sentinel+execution)
 

@@ -14,7 +14,7 @@ inline constexpr int64_t kDirectoryHistorySeconds = 86'400;
 
 // A port's number or a user's name follows. The value is the name of a keyspace.
 inline constexpr std::string_view kPortEntry = "port/", kUserEntry = "user/";
-// The name of a keyspace follows. The value holds its own users and roles (gateway/etcd/accounts.h).
+// The name of a keyspace follows. The value holds its own users and roles (kahuna/accounts).
 inline constexpr std::string_view kAccountsEntry = "auth/";
 // Its value seals the tokens of etcd's clients.
 inline constexpr std::string_view kSecretEntry = "secret";

@@ -1,4 +1,4 @@
 # Composition. May include: partition, raft, journal, engine, runtime, schemas, net's codecs.
-kahuna_library(kahuna_node SUBFOLDERS DEPENDS kahuna_text kahuna_access kahuna_placement kahuna_runtime kahuna_raft kahuna_journal kahuna_engine kahuna_partition kahuna_txn kahuna_script
+kahuna_library(kahuna_node SUBFOLDERS DEPENDS kahuna_text kahuna_access kahuna_accounts kahuna_placement kahuna_runtime kahuna_raft kahuna_journal kahuna_engine kahuna_partition kahuna_txn kahuna_script
                kahuna_codec kahuna_schemas flatbuffers::flatbuffers
                UNITS node+api+clients+maintenance+cluster+transport+loops+peers+serving replica+state+disk+ordering+expiry+events+ephemeral+turn auth+services+balancer+scrub transactions+runner+scripting client+admission+routing+clock+operations)

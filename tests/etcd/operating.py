@@ -2,6 +2,7 @@
 """operating.py KAHUNA [--keys N] [-k NAME]: snapshots, users, quotas, hashes, probes and metrics."""
 
 import argparse
+import atexit
 import contextlib
 import copy
 import functools
@@ -35,8 +36,10 @@ DENIED = "etcdserver: permission denied"
 
 @functools.cache
 def etcd_program() -> str:
+    place = tempfile.mkdtemp(prefix="kahuna-etcd-")
+    atexit.register(shutil.rmtree, place)
     try:
-        return str(debian_etcd(pathlib.Path(tempfile.mkdtemp(dir=".")).resolve()))
+        return str(debian_etcd(pathlib.Path(place)))
     except Missing as why:
         raise unittest.SkipTest(str(why)) from why
 
@@ -310,7 +313,9 @@ class Operating(Case):
         one("auth/user/changepw", name="root", password="second")
         await_range(one, "k", "invalid auth token")
         port = self.cluster.listing()[self.k.name]["port"]
-        self.cluster.cli("keyspace", "delete", self.k.name)
+        for keyspace, password in (self.k, "second"), (other, "first"):
+            pathlib.Path("root.password").write_text(password)
+            self.cluster.cli("keyspace", "delete", keyspace.name, "--user", "root", "--password-file", "root.password")
         self.assertEqual(self.cluster.keyspace(port=port).ctl("user", "list"), "")
 
     # --- quotas, probes and metrics ---

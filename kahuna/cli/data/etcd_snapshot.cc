@@ -126,6 +126,20 @@ Result<> add_change(EtcdSnapshot& snapshot, std::string_view key, std::string_vi
   return {};
 }
 
+Result<> read_accounts(BoltFile& file, accounts::Accounts& all) {
+  RETURN_IF_ERROR(file.visit("auth", [&](std::string_view name, std::string_view value) {
+    if (name == "authEnabled") all.is_enabled = value.starts_with('\1');
+    if (name == "authRevision") all.revision = std::max<int64_t>(big_endian_at(value, 0), 1);
+    return Result<>();
+  }));
+  RETURN_IF_ERROR(file.visit("authUsers", [&](std::string_view, std::string_view value) {
+    return accounts::add_user(all, value) ? Result<>() : damaged_snapshot("a user is malformed");
+  }));
+  return file.visit("authRoles", [&](std::string_view, std::string_view value) {
+    return accounts::add_role(all, value) ? Result<>() : damaged_snapshot("a role is malformed");
+  });
+}
+
 }  // namespace
 
 bool is_etcd_snapshot(std::string_view bytes) {
@@ -162,10 +176,7 @@ Result<EtcdSnapshot> read_etcd_snapshot(std::string_view bytes) {
         lease.number(etcdpb::StoredLease::kTtl), keyspace::kLeaseSecondsMin, keyspace::kSecondsMax);
     return {};
   }));
-  RETURN_IF_ERROR(file.visit("authUsers", [&](std::string_view, std::string_view) {
-    ++snapshot.users;
-    return Result<>();
-  }));
+  RETURN_IF_ERROR(read_accounts(file, snapshot.accounts));
   return snapshot;
 }
 

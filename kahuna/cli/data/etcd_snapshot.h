@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/accounts/accounts.h"
 #include "kahuna/keyspace/messages.h"
 #include "runtime/error.h"
 
@@ -19,7 +20,7 @@ struct EtcdSnapshot {
   int64_t revision = 1;
   std::map<std::string_view, Change> keys;  // the newest change of each key that exists
   std::map<int64_t, int64_t> leases;        // their seconds
-  size_t users = 0;
+  accounts::Accounts accounts;
   bool has_checksum = false;  // a saved snapshot has one, and member/snap/db has none
 };
 

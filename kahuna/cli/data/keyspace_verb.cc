@@ -72,12 +72,16 @@ class KeyspaceVerb final : public Verb {
   using Step = keyspace::Step;
 
   Result<> read_directory(KeyspaceClient& client) {
-    const Result<> read =
-        client.read(keyspace::kDirectoryName, "", 0, [this](keyspace::Reply& page) {
-          for (const keyspace::Pair& pair : page.step.pairs) directory_[pair.key] = pair.value;
-          return Result<>();
-        });
-    return read || read.error().code == ErrorCode::kNotFound ? Result<>() : read;
+    for (const std::string_view kind : {keyspace::kPortEntry, keyspace::kUserEntry}) {
+      const Result<> read = client.read(keyspace::kDirectoryName, std::string(kind), 0,
+                                        [this](keyspace::Reply& page) {
+                                          for (const keyspace::Pair& pair : page.step.pairs)
+                                            directory_[pair.key] = pair.value;
+                                          return Result<>();
+                                        });
+      if (!read && read.error().code != ErrorCode::kNotFound) return read;
+    }
+    return {};
   }
 
   // They go first, so that a new keyspace of this name never has them.
@@ -145,10 +149,9 @@ class KeyspaceVerb final : public Verb {
     const Result<keyspace::Reply> destroyed = client.ask(name_, {.what = What::kDestroy});
     if (!destroyed && destroyed.error().code != ErrorCode::kNotFound)
       return fail(destroyed.error());
-    if (const std::string accounts = std::string(keyspace::kAccountsEntry) + name_;
-        directory_.contains(accounts))
-      RETURN_IF_ERROR(edit_directory(
-          client, {.what = Step::What::kTxn, .then = {{Step::What::kDelete, {accounts}}}}));
+    const keyspace::Keys accounts{std::string(keyspace::kAccountsEntry) + name_};
+    RETURN_IF_ERROR(client.ask(keyspace::kDirectoryName, {.step = {Step::What::kDelete, accounts}},
+                               keyspace::Refusal::kNoKeyspace));
     if (!destroyed) return fail(destroyed.error());
     return {};
   }
@@ -194,7 +197,7 @@ class KeyspaceVerb final : public Verb {
   std::string what_, name_, port_text_, user_, history_text_, revision_text_;
   bool no_user_ = false;
   int64_t port_ = 0, revision_ = 0, history_ = KeyspaceClient::kUsualHistorySeconds;
-  std::map<std::string, std::string> directory_;
+  std::map<std::string, std::string> directory_;  // its ports and owners
 };
 
 }  // namespace

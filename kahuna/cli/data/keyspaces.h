@@ -1,4 +1,5 @@
-// A blocking client of the etcd keyspaces, over the native port. It needs the admin right on all keys.
+// A blocking client of the etcd keyspaces, over the native port. It needs the admin right on all keys,
+// or in a cluster without users the role `root` of a protected keyspace.
 #pragma once
 
 #include "kahuna/cli/calls/calls.h"

@@ -1,7 +1,6 @@
 // `kahuna import`. It reads a text twice: the first pass checks all of it, and the second writes.
 #include "kahuna/cli/calls/verb.h"
 #include "kahuna/cli/data/direct.h"
-#include "kahuna/cli/data/etcd_import.h"
 #include "kahuna/cli/data/etcd_snapshot.h"
 #include "kahuna/cli/data/import_caches.h"
 #include "kahuna/cli/data/keyspace_files.h"
@@ -12,6 +11,7 @@
 #include "kahuna/cli/import/append_only.h"
 #include "kahuna/cli/import/duplicate_keys.h"
 #include "kahuna/cli/import/entry_file.h"
+#include "kahuna/cli/import/etcd_import.h"
 #include "kahuna/cli/import/manifest.h"
 #include "kahuna/cli/import/redis_source.h"
 #include "kahuna/cli/import/servers.h"
@@ -60,6 +60,9 @@ class Import final : public Verb {
                   "write to this keyspace of etcd's clients; it is created if it is missing");
     syntax.option("--skip-hash-check", skips_hash_check_,
                   "etcd: take member/snap/db, which lacks the last writes of a killed etcd");
+    syntax.option(
+        "--without-users", drops_users_,
+        "etcd: drop the snapshot's users and roles, which then no longer protect its keys");
     server_.declare(syntax);
   }
   Result<> check() override {
@@ -121,7 +124,8 @@ class Import final : public Verb {
     if (!is_dry_)
       announce_to_audit_log(world, *make_client(world, connect),
                             "import the snapshot " + file.name());
-    return import_etcd_snapshot(world, connect, bytes, keyspace_, {is_dry_, skips_hash_check_});
+    return import_etcd_snapshot(world, connect, bytes, keyspace_,
+                                {is_dry_, skips_hash_check_, drops_users_});
   }
 
   Result<EntryFileHead> read(const ImportFile& file, const EachEntries& each) const {
@@ -223,7 +227,7 @@ class Import final : public Verb {
   int64_t revision_ = 0;           // at which the file was exported
   uint64_t count_ = 0;             // of its entries
   bool if_absent_ = false, is_dry_ = false, persists_fields_ = false, evicts_ = false;
-  bool keeps_ttls_ = false, skips_hash_check_ = false;
+  bool keeps_ttls_ = false, skips_hash_check_ = false, drops_users_ = false;
 };
 
 }  // namespace

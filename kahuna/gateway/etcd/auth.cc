@@ -10,9 +10,14 @@
 namespace kahuna::gateway::etcd {
 namespace {
 
-constexpr size_t kAccountsBytesMax = size_t{512} << 10, kAccountTextBytesMax = 512;
-// The frontends of other nodes follow the directory within about this time.
-constexpr Duration kAccountsSpread = Duration::millis(100);
+using accounts::decode_accounts;
+using accounts::decode_permission;
+using accounts::kAccountsBytesMax;
+using accounts::kAccountsSpread;
+using accounts::kRootAccount;
+using accounts::Permission;
+
+constexpr size_t kAccountTextBytesMax = 512;
 
 std::unexpected<Failure> auth_error(const std::string& text,
                                     Code code = Code::kFailedPrecondition) {
@@ -217,7 +222,7 @@ void manage_accounts(Call& call) {
   if (!fields.bytes(hashed).empty() && fields.bytes(In::kPassword).empty())
     return call.fail({Code::kUnimplemented, "kahuna: send the password, and not its hash"});
   call.context.service.gate().passwords.hash(
-      call.from, fields.text(In::kPassword),
+      call.from, fields.text(In::kPassword), call.context.service.view().level() >= kBcryptLevel,
       [weak = call.weak_from_this()](const Result<std::string>& hash) {
         if (const CallPtr self = weak.lock())
           hash ? edit_accounts(self, *hash) : self->fail(failure_of(hash.error()));

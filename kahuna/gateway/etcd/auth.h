@@ -1,4 +1,4 @@
-// The calls of etcd's service Auth that read or change the accounts of a keyspace (accounts.h).
+// The calls of etcd's service Auth that read or change the accounts of a keyspace (kahuna/accounts).
 #pragma once
 
 #include "kahuna/gateway/etcd/call.h"

@@ -42,8 +42,10 @@ void Call::count(node::Ending ending) {
     // The requests of other methods have no key in this field, and some have a password.
     static_assert(etcdpb::Range::kKey == etcdpb::Put::kKey &&
                   etcdpb::Range::kKey == etcdpb::Delete::kKey);
+    // Without users, the log of slow requests is open to everybody.
     const bool has_key =
-        method.name == "range" || method.name == "put" || method.name == "delete-range";
+        (method.name == "range" || method.name == "put" || method.name == "delete-range") &&
+        (context.service.gate().has_users() || !space || !accounts());
     return node::Meter::Subject{charge() ? charge()->account().get() : nullptr,
                                 has_key ? Fields(request).text(etcdpb::Range::kKey) : ""};
   });

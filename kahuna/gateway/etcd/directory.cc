@@ -52,7 +52,7 @@ void Directory::adopt(const Reply& reply) {
     std::from_chars(item.begin(), item.end(), port);
     if (pair.key == keyspace::kSecretEntry) secret_ = pair.value;
     if (pair.key.starts_with(keyspace::kAccountsEntry))
-      accounts_.emplace(item, decode_accounts(pair.value));
+      accounts_.emplace(item, accounts::decode_accounts(pair.value));
     if (pair.key.starts_with(keyspace::kUserEntry)) owners_.emplace(item, pair.value);
     if (pair.key.starts_with(keyspace::kPortEntry) && port != 0) ports_[port] = pair.value;
   }
@@ -62,7 +62,9 @@ void Directory::adopt(const Reply& reply) {
 void Directory::await_change(const Reply& reply) {
   if (reply.status.id != status_.id || reply.status.revision > status_.revision) return read();
   on_refresh_();
-  if (!secret_.empty() || (accounts_.empty() && !context_.service.gate().has_users()))
+  const node::Gate& gate = context_.service.gate();
+  if (!secret_.empty() ||
+      (accounts_.empty() && !gate.has_users() && gate.directory.users().users.empty()))
     return submit({.what = Request::What::kAwaitEvents, .revision = status_.revision + 1},
                   &Directory::await_change);
   const keyspace::Keys entry{std::string(keyspace::kSecretEntry)};

@@ -5,10 +5,13 @@
 #include <map>
 #include <string>
 
-#include "kahuna/gateway/etcd/accounts.h"
+#include "kahuna/accounts/accounts.h"
+#include "kahuna/gateway/etcd/codec/protobuf.h"
 #include "kahuna/keyspace/directory.h"
 
 namespace kahuna::gateway::etcd {
+
+using accounts::Accounts;
 
 class ServerContext;
 
@@ -25,7 +28,7 @@ class Directory {
   const Accounts* accounts_of(std::string_view name) const;
   // Until then it does not know which keyspaces have accounts.
   bool is_read() const { return status_.id != 0; }
-  // Empty until a node has read the directory of a cluster with users or accounts.
+  // Empty until a node has read the directory of a cluster with users or accounts, enforced or not.
   const std::string& secret() const { return secret_; }
 
  private:

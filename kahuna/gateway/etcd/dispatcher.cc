@@ -27,9 +27,11 @@ class Dispatcher final : public grpc::Handler, public std::enable_shared_from_th
     const bool awaits_users = !has_users && gate.may_have_users() && needs_user;
     const bool awaits_accounts =
         needs_user && method.run != show_status && !context_.directory.is_read();
+    const bool needs_secret = has_users || call_->accounts() ||
+                              (method.run == authenticate && !gate.directory.users().users.empty());
     if (awaits_users) gate.directory.refresh();
     if (!context_.self || awaits_users || awaits_accounts ||
-        ((has_users || call_->accounts()) && context_.directory.secret().empty())) {
+        (needs_secret && context_.directory.secret().empty())) {
       if (context_.now() >= deadline_) return call_->fail(kNoLeader);
       return context_.later(kRetryPause, signing_in(&Dispatcher::identify));
     }

@@ -1,12 +1,16 @@
 // Maintenance.Snapshot: the keys and leases of one revision, as a database of etcd that is compacted there.
+// It also has the keyspace's accounts.
 //
 // The file orders keys by their revisions, and begins with the places of its last pages. So a first
 // pass reads all keys for their sizes, and each further pass reads the keys of some revisions.
 #include <algorithm>
 #include <set>
 
+#include "kahuna/accounts/hashes.h"
 #include "kahuna/gateway/etcd/codec/bolt_writer.h"
 #include "kahuna/gateway/etcd/methods.h"
+#include "kahuna/gateway/etcd/tokens.h"
+#include "kahuna/node/auth/gate.h"
 #include "runtime/digest.h"
 #include "runtime/probe.h"
 #include "schemas/protobuf_generated.h"
@@ -29,7 +33,10 @@ std::string stored_pair(const keyspace::Pair& pair) {
 
 class Snapshot : public std::enable_shared_from_this<Snapshot> {
  public:
-  explicit Snapshot(CallPtr call) : call_(std::move(call)), memory_(call_->charge()->account()) {}
+  Snapshot(CallPtr call, Accounts accounts)
+      : call_(std::move(call)),
+        accounts_(std::move(accounts)),
+        memory_(call_->charge()->account()) {}
 
   void begin(const keyspace::Status& status) {
     status_ = status;
@@ -111,6 +118,12 @@ class Snapshot : public std::enable_shared_from_this<Snapshot> {
                                         .number(etcdpb::StoredLease::kId, static_cast<int64_t>(id))
                                         .number(etcdpb::StoredLease::kTtl, seconds)
                                         .take());
+    for (const auto& [name, user] : accounts_.users)
+      buckets["authUsers"].emplace_back(name, accounts::encode_user(name, user));
+    for (const auto& [name, permissions] : accounts_.roles)
+      buckets["authRoles"].emplace_back(name, accounts::encode_role(name, permissions));
+    buckets["auth"] = {{"authEnabled", std::string(1, accounts_.is_enabled ? '\1' : '\0')},
+                       {"authRevision", keyspace::bolt::big_endian(accounts_.revision)}};
     // etcd continues at the compact revision if no key has a later one.
     const std::string compacted = keyspace::bolt::revision_key(status_.revision, 0);
     buckets["meta"] = {{"consistent_index", keyspace::bolt::big_endian(1)},
@@ -175,6 +188,7 @@ class Snapshot : public std::enable_shared_from_this<Snapshot> {
   }
 
   const CallPtr call_;
+  const Accounts accounts_;
   MemoryCharge memory_;
   keyspace::Status status_;
   std::vector<Sized> sizes_;
@@ -191,13 +205,34 @@ class Snapshot : public std::enable_shared_from_this<Snapshot> {
   Sha256 digest_;
 };
 
+void begin_snapshot(Call& call, Accounts accounts) {
+  call.submit({.what = Request::What::kStatus},
+              [accounts = std::move(accounts)](Call& self, const Reply& reply) {
+                std::make_shared<Snapshot>(self.shared_from_this(), accounts)->begin(reply.status);
+              });
+}
+
 }  // namespace
 
 void send_snapshot(Call& call) {
   if (!call.may_keep(keys_under(""))) return;
-  call.submit({.what = Request::What::kStatus}, [](Call& self, const Reply& reply) {
-    std::make_shared<Snapshot>(self.shared_from_this())->begin(reply.status);
-  });
+  const Accounts* stored = call.context.directory.accounts_of(call.space->name);
+  if (!stored) return begin_snapshot(call, {});
+  // The file has the hashes of the passwords.
+  if (!call.passes(call.authorize_management())) return;
+  std::optional<access::Credentials> own = account_credentials(call);
+  if (!own || call.account.empty() || accounts::is_bcrypt_hash(call.account_hash))
+    return begin_snapshot(call, *stored);
+  // etcd cannot read this hash. With a new one, the caller can sign in there and set the others.
+  call.context.service.gate().passwords.hash(
+      call.from, std::move(own->secret), /*is_for_etcd=*/true,
+      [weak = call.weak_from_this(), all = *stored](const Result<std::string>& hash) mutable {
+        const CallPtr self = weak.lock();
+        if (!self) return;
+        if (!hash) return self->fail(failure_of(hash.error()));
+        all.users[self->account].password_hash = *hash;
+        begin_snapshot(*self, std::move(all));
+      });
 }
 
 }  // namespace kahuna::gateway::etcd

@@ -64,14 +64,36 @@ bool check_account(Call& call, const std::string& name, const std::string& passw
 const Failure kWrongPassword{Code::kInvalidArgument,
                              "etcdserver: authentication failed, invalid user ID or password"};
 
+void send_token(Call& call, const access::Credentials& credentials) {
+  const std::string sealed = access::seal(call.context.directory.secret(), token_text(credentials));
+  call.reply_without_term(Writer().text(etcdpb::Token::kToken, text::to_base64(sealed)).take());
+}
+
+// etcd's Go client may never ask again after "not enabled". So a user gets its token already while
+// the users are not enforced, and its watches outlast the end of the role `anonymous`.
+void authenticate_early(Call& call, const access::Credentials& credentials) {
+  const Failure refusal = call.accounts() ? kWrongPassword
+                                          : Failure{Code::kFailedPrecondition,
+                                                    "etcdserver: authentication is not enabled"};
+  node::Gate& gate = call.context.service.gate();
+  const auto& users = gate.directory.users().users;
+  const auto user = users.find(credentials.user);
+  if (call.accounts() || user == users.end()) return call.fail(refusal);
+  gate.passwords.check(
+      call.from, {credentials.user, user->second.password_hash, credentials.secret},
+      [weak = call.weak_from_this(), credentials, refusal](const Result<bool>& matches) {
+        const CallPtr self = weak.lock();
+        if (!self) return;
+        if (!matches) return self->fail(failure_of(matches.error()));
+        *matches ? send_token(*self, credentials) : self->fail(refusal);
+      });
+}
+
 void authenticate_user(Call& call) {
-  if (!call.context.service.gate().has_users())
-    return call.fail(call.accounts() ? kWrongPassword
-                                     : Failure{Code::kFailedPrecondition,
-                                               "etcdserver: authentication is not enabled"});
   const Fields fields(call.request);
   const access::Credentials credentials{fields.text(Password::kName),
                                         fields.text(Password::kPassword)};
+  if (!call.context.service.gate().has_users()) return authenticate_early(call, credentials);
   if (credentials.user.empty()) return call.fail(kWrongPassword);
   call.caller = make_caller(call, credentials);
   call.caller->prepare([weak = call.weak_from_this(), credentials] {
@@ -84,8 +106,7 @@ void authenticate_user(Call& call) {
     const Directory& directory = self->context.directory;
     if (const auto name = directory.keyspace_of(credentials.user); self->port == 0 && !name.empty())
       self->space = &self->context.space(name);
-    const std::string sealed = access::seal(directory.secret(), token_text(credentials));
-    self->reply_without_term(Writer().text(etcdpb::Token::kToken, text::to_base64(sealed)).take());
+    send_token(*self, credentials);
   });
 }
 
@@ -101,11 +122,16 @@ bool find_account(Call& call, Callback<void()> done) {
     done();
     return true;
   }
+  const std::optional<access::Credentials> its = account_credentials(call);
+  return its && check_account(call, its->user, its->secret, std::move(done));
+}
+
+std::optional<access::Credentials> account_credentials(const Call& call) {
   const auto text =
       access::unseal(account_secret(call), text::from_base64(call.token).value_or(""));
-  const Fields fields(text ? std::string_view(*text) : "");
-  return text && check_account(call, fields.text(Password::kName), fields.text(Password::kPassword),
-                               std::move(done));
+  if (!text) return std::nullopt;
+  const Fields fields(*text);
+  return access::Credentials{fields.text(Password::kName), fields.text(Password::kPassword)};
 }
 
 void authenticate(Call& call) {

@@ -16,5 +16,7 @@ bool find_account(Call& call, Callback<void()> done);
 
 void authenticate(Call& call);
 void show_auth_status(Call& call);
+// The name and the password in the call's token. None: it has no token of an account.
+std::optional<access::Credentials> account_credentials(const Call& call);
 
 }  // namespace kahuna::gateway::etcd

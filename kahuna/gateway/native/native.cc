@@ -33,7 +33,8 @@ struct Shared {
   Lifetime lifetime;
 
   // The service itself refuses requests before it opens.
-  bool checks_rights() const {
+  bool checks_rights(const node::Request& request) const {
+    if (node::KeyspaceGuard::guards(request.kind())) return true;
     const node::Gate& gate = service.gate();
     return service.view().is_open() ? gate.may_have_users() : gate.has_users();
   }
@@ -193,7 +194,7 @@ class Client final : public Actor<QueuedRequest> {
       : shared_(shared), responder_(std::move(responder)), caller_(std::move(caller)) {}
 
   Result<> receive(Suspend s, QueuedRequest queued) override {
-    if (caller_ && shared_.checks_rights()) {
+    if (caller_ && shared_.checks_rights(*queued.request)) {
       if (!responder_->caller) responder_->caller = caller_;
       caller_->prepare(s);
       node::send_as(caller_, shared_.service, std::move(*queued.request), responder_, queued.id);
@@ -269,7 +270,7 @@ class Session final : public node::NativeFrontend::Session {
       connection |= link_bits_;
     responder_->on_request(queued.id, *queued.request);
     // The actor gives turns to clients with many requests, and suspends for a sign-in.
-    if (responder_->unanswered() == 1 && !(caller_ && shared_.checks_rights())) {
+    if (responder_->unanswered() == 1 && !(caller_ && shared_.checks_rights(*queued.request))) {
       responder_->on_dequeued();
       shared_.service.ask(std::move(*queued.request), responder_, queued.id);
       shared_.recycle(queued);

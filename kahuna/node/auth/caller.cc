@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kahuna/accounts/accounts.h"
 #include "kahuna/keyspace/prefixes.h"
 #include "kahuna/node/admission/connections.h"
 #include "kahuna/node/auth/gate.h"
@@ -311,6 +312,33 @@ Result<access::Grants> Caller::grants_in(std::string_view name) {
        at != keyspace_grants_.end() && at->first.starts_with(scope); ++at)
     inside.emplace(at->first.substr(scope.size()), at->second);
   return inside;
+}
+
+void Caller::may_manage(const std::string& keyspace, const accounts::Accounts& accounts,
+                        const std::string& need, Callback<void(Result<>)> done) {
+  const bool by_certificate = credentials_.empty() && !certified_.is_node;  // CLR2
+  const std::string& name = by_certificate ? certified_.name : credentials_.user;
+  auto decide = [self = shared_from_this(), name, is_root = accounts.is_root(name),
+                 refusal = "the keyspace " + access::shown(keyspace) + " has etcd's users on; " +
+                           need + " --user with its role 'root'",
+                 done = std::move(done)](const Result<bool>& is_known) mutable {
+    if (!is_known) return done(fail(is_known.error()));
+    if (*is_known && is_root) {
+      self->gate_.audit.write_sign_in(
+          {"signed-in", name, self->frontend_, self->from_.host, "account of a keyspace"});
+      return done({});
+    }
+    if (!name.empty())
+      refusal +=
+          ", but " + access::shown(name) +
+          (*is_known ? " lacks that role" : " is none of its users, or has another password");
+    done(self->refuse({*is_known ? ErrorCode::kDenied : ErrorCode::kUnauthenticated, refusal}));
+  };
+  const auto user = accounts.users.find(name);
+  if (user == accounts.users.end() || name.empty()) return decide(false);
+  if (by_certificate) return decide(true);
+  gate_.passwords.check(from_, {name, user->second.password_hash, credentials_.secret},
+                        std::move(decide));
 }
 
 std::unexpected<Error> Caller::lacks(Right right, const std::string& object) {

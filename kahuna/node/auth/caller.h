@@ -17,6 +17,10 @@
 #include "runtime/ids.h"
 #include "runtime/memory_budget.h"
 
+namespace kahuna::accounts {
+struct Accounts;
+}
+
 namespace kahuna::node {
 
 class Gate;
@@ -62,6 +66,10 @@ class Caller : public std::enable_shared_from_this<Caller> {
   Result<> may_administer(const std::string& action);
   // The rights in a keyspace, by the prefixes of its keys. Of the other grants only admin on all keys counts there.
   Result<access::Grants> grants_in(std::string_view name);
+  // Without users: the credentials are those of an account with the role `root` in that keyspace.
+  // `need` continues the refusal. `done` may run at once.
+  void may_manage(const std::string& keyspace, const accounts::Accounts& accounts,
+                  const std::string& need, Callback<void(Result<>)> done);
 
   // For checks in other files, after may_somewhere(): the right alone, and the refusal for lacking it.
   bool has(Right right, std::string_view name) const {

@@ -11,6 +11,7 @@
 #include "kahuna/node/api/frontend.h"
 #include "kahuna/node/auth/audit.h"
 #include "kahuna/node/auth/directory.h"
+#include "kahuna/node/auth/keyspace_guard.h"
 #include "kahuna/node/auth/passwords.h"
 #include "kahuna/node/transport/wire.h"
 #include "net/codec/tls.h"
@@ -68,6 +69,7 @@ class Gate {
   Audit audit;
   Passwords passwords;
   Directory directory;
+  KeyspaceGuard keyspaces;
   Connections& connections;
 
  private:

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "kahuna/access/secrets.h"
+#include "kahuna/accounts/hashes.h"
 #include "runtime/digest.h"
 
 namespace kahuna::node {
@@ -42,16 +43,17 @@ void Passwords::check(const Address& from, const Claim& claim, Checked done) {
                                         : refuse_password(done);
   }
   auto work = [hash = std::string(claim.hash), password = std::string(claim.password)] {
-    return access::matches(hash, password);
+    return accounts::matches(hash, password);
   };
   add({digest, password_sources(from, claim.user), std::move(work)}, std::move(done));
 }
 
-void Passwords::hash(const Address& from, std::string password,
+void Passwords::hash(const Address& from, std::string password, bool is_for_etcd,
                      Callback<void(Result<std::string>)> done) {
   const auto hash = std::make_shared<std::string>();
-  auto work = [hash, password = std::move(password)] {
-    *hash = access::hash_password(password);
+  auto work = [hash, is_for_etcd, password = std::move(password)] {
+    *hash = is_for_etcd && accounts::fits_bcrypt(password) ? accounts::hash_with_bcrypt(password)
+                                                           : access::hash_password(password);
     return true;
   };
   add({"", password_sources(from, ""), std::move(work)},

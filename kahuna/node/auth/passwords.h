@@ -35,8 +35,9 @@ class Passwords {
   // `done` gets whether the password matches, or kOverloaded. It may run at once.
   using Checked = Callback<void(Result<bool>)>;
   void check(const Address& from, const Claim& claim, Checked done);
-  // Likewise, `done` gets a new hash of the password.
-  void hash(const Address& from, std::string password, Callback<void(Result<std::string>)> done);
+  // Likewise, `done` gets a new hash of the password. One for etcd is of bcrypt, if the password fits.
+  void hash(const Address& from, std::string password, bool is_for_etcd,
+            Callback<void(Result<std::string>)> done);
 
  private:
   struct Job {

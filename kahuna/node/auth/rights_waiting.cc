@@ -1,8 +1,9 @@
-// send_as(), and the checks of rights that wait for a response: of leases, watches and locks.
+// send_as(), and the checks of rights that wait for a response: of leases, watches, locks and keyspaces.
 #include "kahuna/keyspace/prefixes.h"
 #include "kahuna/node/api/hold_owner.h"
 #include "kahuna/node/api/reports.h"
 #include "kahuna/node/api/withdrawal.h"
+#include "kahuna/node/auth/gate.h"
 #include "kahuna/node/auth/rights.h"
 #include "kahuna/partition/format/lock.h"
 #include "kahuna/partition/state/kinds.h"
@@ -146,12 +147,23 @@ void authorize_lease(Admitted its, access::Right right, std::string_view from = 
   });
 }
 
+void authorize_by_accounts(Admitted admitted) {
+  auto its = std::make_unique<Admitted>(std::move(admitted));
+  const Admitted& kept = *its;
+  kept.service.gate().keyspaces.check(
+      kept.caller, kept.request, [its = std::move(its)](Result<> allowed) {
+        allowed ? its->proceed() : its->refuse(std::move(allowed.error()));
+      });
+}
+
 }  // namespace
 
 void send_as(const std::shared_ptr<Caller>& caller, FrontendApi& service, Request&& request,
              CountedPtr<Responder> responder, uint64_t id) {
   if (auto allowed = authorize(*caller, service.handlers(), request); !allowed)
     return deny(service, request, *responder, id, std::move(allowed.error()));
+  if (KeyspaceGuard::guards(request.kind()) && !service.gate().has_users())
+    return authorize_by_accounts({caller, service, std::move(request), std::move(responder), id});
   using partition::Permission;
   const Permission permission = service.handlers().permission_of(request.kind());
   if (permission == Permission::kLeaseKeys || permission == Permission::kAttach) {

@@ -24,7 +24,7 @@ class Keyspaces {
     size_t pairs_bytes_max;  // as in keyspace::Pages
   };
 
-  // A node has one at most. Both outlive it.
+  // A loop has one at most that writes. Both outlive it.
   Keyspaces(Host& host, FrontendApi& service);
   // `done` runs once, perhaps inside this call. `timeout` applies to each page. After kUnknown a write may have
   // happened; after any other error it has not. A grant of the lease 0 gets an id that is drawn here. The pages

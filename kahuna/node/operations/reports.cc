@@ -6,6 +6,7 @@
 
 #include "kahuna/keyspace/prefixes.h"
 #include "kahuna/node/api/reports.h"
+#include "kahuna/node/auth/gate.h"
 #include "kahuna/node/operations/eviction_plan.h"
 #include "kahuna/node/services/activity_report.h"
 #include "kahuna/partition/format/hidden_keys.h"
@@ -157,6 +158,22 @@ std::string caches(const Quotas& quotas) {
   return text::Object().list("caches", std::move(list)).take();
 }
 
+// Without users, a report is open to everybody, so it names no key of a protected keyspace.
+void hide_keyspace_keys(Suspend s, Gate& gate, bool hides_all, ActivityReport& report) {
+  std::optional<Result<KeyspaceGuard::Protection>> protection;
+  const auto is_hidden = [&](const auto& each) {
+    const auto [space, key] = keyspace::split_grant(each.first);
+    if (space.empty() || key.empty()) return false;
+    if (hides_all || gate.has_users()) return hides_all;
+    if (!protection)
+      protection = await<Result<KeyspaceGuard::Protection>>(
+          s, [&](auto done) { gate.keyspaces.read(std::move(done)); });
+    return !*protection || !(**protection)->of_keyspace(std::string(space)).empty();
+  };
+  for (ActivityReport::Rates* rates : {&report.keys, &report.prefixes, &report.contended})
+    std::erase_if(*rates, is_hidden);
+}
+
 }  // namespace
 
 Reports::Reports(Host& host, Service& service, Router& router, const BackupScheduler& backups,
@@ -236,11 +253,7 @@ Result<std::string> Reports::top(Suspend s, const text::Reader& parameters, bool
   all->pending.wait(s);
 
   ActivityReport& report = all->report;
-  for (ActivityReport::Rates* rates : {&report.keys, &report.prefixes, &report.contended})
-    std::erase_if(*rates, [hides_keyspaces](const auto& each) {
-      const auto [space, key] = keyspace::split_grant(each.first);
-      return hides_keyspaces && !space.empty() && !key.empty();
-    });
+  hide_keyspace_keys(s, service_.gate(), hides_keyspaces, report);
   const auto count = static_cast<size_t>(parameters.integer("limit", 10));
   text::Object out = with_rate({}, report.all);
   for (const auto& [field, rates] : {std::pair("keys", &report.keys),

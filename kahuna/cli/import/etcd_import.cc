@@ -1,8 +1,9 @@
-#include "kahuna/cli/data/etcd_import.h"
+#include "kahuna/cli/import/etcd_import.h"
 
 #include "kahuna/cli/data/entries.h"
 #include "kahuna/cli/data/etcd_snapshot.h"
 #include "kahuna/cli/data/keyspaces.h"
+#include "kahuna/cli/import/etcd_accounts.h"
 #include "kahuna/cli/output/json.h"
 #include "kahuna/console/names.h"
 #include "kahuna/console/output.h"
@@ -33,8 +34,9 @@ Result<> check_keys(EtcdSnapshot& snapshot) {
 
 class SnapshotLoader {
  public:
-  SnapshotLoader(KeyspaceClient& client, const std::string& name, const EtcdSnapshot& snapshot)
-      : client_(client), name_(name), snapshot_(snapshot) {}
+  SnapshotLoader(World& world, const ConnectOptions& connect, const std::string& name,
+                 const EtcdSnapshot& snapshot)
+      : client_(world, connect), name_(name), snapshot_(snapshot) {}
 
   Result<> prepare() {
     RETURN_IF_ERROR(
@@ -93,7 +95,7 @@ class SnapshotLoader {
     return {};
   }
 
-  KeyspaceClient& client_;
+  KeyspaceClient client_;
   const std::string& name_;
   const EtcdSnapshot& snapshot_;
   int64_t revision_ = 0;
@@ -135,10 +137,18 @@ int import_etcd_snapshot(World& world, const ConnectOptions& connect, std::strin
     return refused(
         {ErrorCode::kInvalid,
          "the file is a snapshot of etcd; name its target with --keyspace, such as 'default'"});
-  KeyspaceClient client(world, connect);
-  SnapshotLoader loader(client, keyspace, *snapshot);
-  if (const Result<> prepared = loader.prepare(); !prepared) return refused(prepared.error());
-  const Result<int64_t> revision = loader.load();
+  if (options.drops_users) snapshot->accounts = {};
+  AccountsImport users(world, connect, keyspace, snapshot->accounts);
+  Result<> prepared = users.check();
+  if (prepared) prepared = SnapshotLoader(world, connect, keyspace, *snapshot).prepare();
+  if (!prepared) return refused(prepared.error());
+  const Result<int64_t> revision = [&]() -> Result<int64_t> {
+    ASSIGN_OR_RETURN(const ConnectOptions allowed, users.begin());
+    ASSIGN_OR_RETURN(const int64_t loaded,
+                     SnapshotLoader(world, allowed, keyspace, *snapshot).load());
+    RETURN_IF_ERROR(users.finish());
+    return loaded;
+  }();
   if (!revision)
     return failed(
         {revision.error().code, revision.error().reason,
@@ -146,20 +156,21 @@ int import_etcd_snapshot(World& world, const ConnectOptions& connect, std::strin
              "the import is incomplete: {}; run 'kahuna keyspace delete {}', and import again",
              revision.error().text, keyspace)},
         connect);
-  if (snapshot->users > 0)
-    console::print_error(
-        "kahuna: the snapshot's {} users and their roles were not imported; add them again with "
-        "etcdctl\n",
-        snapshot->users);
+  const accounts::Accounts& accounts = snapshot->accounts;
   if (connect.json)
     print_json(Object()
                    .number("written", snapshot->keys.size())
                    .number("skipped", 0)
                    .number("leases", snapshot->leases.size())
+                   .number("users", accounts.users.size())
+                   .truth("auth_enabled", accounts.is_enabled)
                    .number("revision", *revision));
   else
     console::print("{} keys and {} leases written; '{}' is at revision {}\n", snapshot->keys.size(),
                    snapshot->leases.size(), keyspace, *revision);
+  if (!connect.json && !accounts.users.empty())
+    console::print("{} users and {} roles written; authentication is {}\n", accounts.users.size(),
+                   accounts.roles.size(), accounts.is_enabled ? "on" : "off");
   return kSuccess;
 }
 

@@ -1,16 +1,22 @@
-#include "kahuna/gateway/etcd/accounts.h"
+#include "kahuna/accounts/accounts.h"
 
 #include <algorithm>
 
+#include "net/codec/grpc/message.h"
 #include "schemas/protobuf_generated.h"
 
-namespace kahuna::gateway::etcd {
+namespace kahuna::accounts {
 namespace {
 
-// The fields of the stored record, and of each user and role in it.
+namespace grpc = gateway::grpc;
+using grpc::Fields;
+using grpc::Writer;
+
+// The fields of the stored record, and of each user and role in it. The latter are etcd's.
 struct Stored {
   static constexpr grpc::Number kIsEnabled = 1, kRevision = 2, kUsers = 3, kRoles = 4;
   static constexpr grpc::Number kName = 1, kUserHash = 2, kUserRoles = 3, kRolePermissions = 2;
+  static constexpr grpc::Number kUserOptions = 4;
 };
 
 // The first key behind the range; none: there is no end.
@@ -66,22 +72,50 @@ bool Accounts::permits(const std::string& user, access::Right right,
   return false;
 }
 
+std::string encode_user(std::string_view name, const Accounts::User& user) {
+  Writer out;
+  out.text(Stored::kName, name).text(Stored::kUserHash, user.password_hash);
+  for (const std::string& role : user.roles) out.text(Stored::kUserRoles, role);
+  const std::string options =
+      Writer().number(etcdpb::UserOptions::kNoPassword, user.password_hash.empty() ? 1 : 0).take();
+  return out.message(Stored::kUserOptions, options).take();
+}
+
+std::string encode_role(std::string_view name, const std::vector<Permission>& permissions) {
+  Writer out;
+  out.text(Stored::kName, name);
+  for (const Permission& each : permissions) out.message(Stored::kRolePermissions, encode(each));
+  return out.take();
+}
+
+bool add_user(Accounts& accounts, std::string_view message) {
+  const Fields its(message);
+  Accounts::User& user = accounts.users[its.text(Stored::kName)];
+  if (!Fields(its.bytes(Stored::kUserOptions)).flag(etcdpb::UserOptions::kNoPassword))
+    user.password_hash = its.text(Stored::kUserHash);
+  for (const std::string_view role : its.all(Stored::kUserRoles)) user.roles.emplace(role);
+  return !its.bytes(Stored::kName).empty();
+}
+
+bool add_role(Accounts& accounts, std::string_view message) {
+  const Fields its(message);
+  std::vector<Permission>& role = accounts.roles[its.text(Stored::kName)];
+  for (const std::string_view permission : its.all(Stored::kRolePermissions))
+    role.push_back(decode_permission(permission));
+  std::ranges::stable_sort(role, {}, [](const Permission& each) { return each.keys.key; });
+  return its.is_valid() && std::ranges::all_of(role, [](const Permission& each) {
+           return each.type <= Permission::Type::kReadWrite;
+         });
+}
+
 std::string encode(const Accounts& accounts) {
   Writer out;
   out.number(Stored::kIsEnabled, accounts.is_enabled ? 1 : 0)
       .number(Stored::kRevision, accounts.revision);
-  for (const auto& [name, user] : accounts.users) {
-    Writer its;
-    its.text(Stored::kName, name).text(Stored::kUserHash, user.password_hash);
-    for (const std::string& role : user.roles) its.text(Stored::kUserRoles, role);
-    out.message(Stored::kUsers, its.take());
-  }
-  for (const auto& [name, permissions] : accounts.roles) {
-    Writer its;
-    its.text(Stored::kName, name);
-    for (const Permission& each : permissions) its.message(Stored::kRolePermissions, encode(each));
-    out.message(Stored::kRoles, its.take());
-  }
+  for (const auto& [name, user] : accounts.users)
+    out.message(Stored::kUsers, encode_user(name, user));
+  for (const auto& [name, permissions] : accounts.roles)
+    out.message(Stored::kRoles, encode_role(name, permissions));
   return out.take();
 }
 
@@ -90,19 +124,9 @@ Accounts decode_accounts(std::string_view bytes) {
   // A damaged record must not open the keyspace.
   Accounts accounts{.is_enabled = fields.flag(Stored::kIsEnabled) || !fields.is_valid(),
                     .revision = std::max<int64_t>(fields.number(Stored::kRevision), 1)};
-  for (const std::string_view each : fields.all(Stored::kUsers)) {
-    const Fields its(each);
-    Accounts::User& user = accounts.users[its.text(Stored::kName)];
-    user.password_hash = its.text(Stored::kUserHash);
-    for (const std::string_view role : its.all(Stored::kUserRoles)) user.roles.emplace(role);
-  }
-  for (const std::string_view each : fields.all(Stored::kRoles)) {
-    const Fields its(each);
-    std::vector<Permission>& role = accounts.roles[its.text(Stored::kName)];
-    for (const std::string_view permission : its.all(Stored::kRolePermissions))
-      role.push_back(decode_permission(permission));
-  }
+  for (const std::string_view each : fields.all(Stored::kUsers)) add_user(accounts, each);
+  for (const std::string_view each : fields.all(Stored::kRoles)) add_role(accounts, each);
   return accounts;
 }
 
-}  // namespace kahuna::gateway::etcd
+}  // namespace kahuna::accounts

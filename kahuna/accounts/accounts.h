@@ -8,11 +8,15 @@
 #include <vector>
 
 #include "kahuna/access/users.h"
-#include "kahuna/gateway/etcd/codec/protobuf.h"
+#include "kahuna/keyspace/messages.h"
+#include "runtime/time.h"
 
-namespace kahuna::gateway::etcd {
+namespace kahuna::accounts {
 
 inline constexpr std::string_view kRootAccount = "root";  // the user, and the role with all rights
+// The frontends of all nodes follow the directory within about this time.
+inline constexpr Duration kAccountsSpread = Duration::millis(100);
+inline constexpr size_t kAccountsBytesMax = size_t{512} << 10;  // of the encoded record
 
 struct Permission {
   enum class Type : uint8_t { kRead, kWrite, kReadWrite };  // etcd's numbers
@@ -25,7 +29,7 @@ Permission decode_permission(std::string_view message);
 
 struct Accounts {
   struct User {
-    std::string password_hash;  // empty: it has no password
+    std::string password_hash;  // hashes.h; empty: it has no password
     std::set<std::string> roles;
   };
 
@@ -41,4 +45,11 @@ struct Accounts {
 std::string encode(const Accounts& accounts);
 Accounts decode_accounts(std::string_view bytes);
 
-}  // namespace kahuna::gateway::etcd
+// A user and a role as etcd stores them: authpb.User and authpb.Role.
+std::string encode_user(std::string_view name, const Accounts::User& user);
+std::string encode_role(std::string_view name, const std::vector<Permission>& permissions);
+// False: the message is malformed.
+bool add_user(Accounts& accounts, std::string_view message);
+bool add_role(Accounts& accounts, std::string_view message);
+
+}  // namespace kahuna::accounts

@@ -1,0 +1,105 @@
+#include "kahuna/node/auth/keyspace_guard.h"
+
+#include <utility>
+
+#include "kahuna/keyspace/directory.h"
+#include "kahuna/keyspace/prefixes.h"
+#include "kahuna/node/api/backup_schedule.h"
+#include "kahuna/node/auth/caller.h"
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+namespace {
+
+using KeyspaceNames = accounts::Protection::Names;
+
+bool names_a_keyspace(const Request& request) {
+  return request.kind() != partition::kDump && request.kind() != kSettingRequest;
+}
+
+// etcd's port shows the status of a keyspace to everybody too, in its metrics.
+bool is_open_to_all(const Request& request) {
+  const partition::Command& command = request.command;
+  if (request.kind() == kSettingRequest)
+    return command.key != kBackupScheduleSetting || command.body.empty();
+  if (request.kind() != partition::kKeyspaceRead) return false;
+  const std::optional<keyspace::Request> read = keyspace::decode_request(command.body);
+  return read && read->what == keyspace::Request::What::kStatus;
+}
+
+KeyspaceNames protected_from(const Request& request, const accounts::Protection& protection) {
+  const std::string& key = request.command.key;
+  if (!names_a_keyspace(request) || !key.starts_with(keyspace::kNamePrefix))
+    return protection.all();
+  const std::string name = key.substr(keyspace::kNamePrefix.size());
+  if (name != keyspace::kDirectoryName) return protection.of_keyspace(name);
+  const std::optional<keyspace::Request> sent = keyspace::decode_request(request.command.body);
+  return sent ? protection.of_directory(*sent) : protection.all();
+}
+
+// Checks one keyspace after the other, since each may have another hash of the password.
+struct RootCheck : std::enable_shared_from_this<RootCheck> {
+  std::shared_ptr<Caller> caller;
+  KeyspaceGuard::Protection protection;
+  KeyspaceNames left;
+  std::string need;
+  Callback<void(Result<>)> done;
+
+  void go_on() {
+    if (left.empty()) return done({});
+    const std::string name = std::move(left.extract(left.begin()).value());
+    caller->may_manage(name, protection->accounts_of(name), need,
+                       [self = shared_from_this()](Result<> allowed) {
+                         if (allowed) return self->go_on();
+                         SOMETIMES(protected_keyspace_refuses_a_client);
+                         self->done(std::move(allowed));
+                       });
+  }
+};
+
+}  // namespace
+
+void KeyspaceGuard::check(std::shared_ptr<Caller> caller, const Request& request,
+                          Callback<void(Result<>)> done) {
+  if (is_open_to_all(request)) return done({});
+  read([caller = std::move(caller), &request,
+        done = std::move(done)](Result<Protection> protection) mutable {
+    if (!protection) return done(fail(std::move(protection.error())));
+    const auto roots = std::make_shared<RootCheck>();
+    roots->caller = std::move(caller);
+    roots->protection = *std::move(protection);
+    roots->left = protected_from(request, *roots->protection);
+    roots->need = names_a_keyspace(request) ? "this command needs"
+                                            : "a backup or an undo reads its keys too, and needs";
+    roots->done = std::move(done);
+    roots->go_on();
+  });
+}
+
+void KeyspaceGuard::read(Callback<void(Result<Protection>)> done) {
+  if (service_.view().is_open() && service_.view().level() < kKeyspaceLevel)
+    return done(std::make_shared<const accounts::Protection>(std::vector<keyspace::Pair>()));
+  waiting_.push_back(std::move(done));
+  if (!is_reading_) read_for_waiting();
+}
+
+void KeyspaceGuard::read_for_waiting() {
+  constexpr Duration kReadTimeout = Duration::seconds(1);
+  is_reading_ = !waiting_.empty();
+  if (!is_reading_) return;
+  auto on_read = [this,
+                  served = std::exchange(waiting_, {})](Result<keyspace::Reply> reply) mutable {
+    using enum keyspace::Refusal;
+    Result<Protection> protection =
+        fail(ErrorCode::kUnavailable, "the node cannot read the accounts of the keyspaces: " +
+                                          (reply ? "try again" : reply.error().text));
+    if (reply && (reply->refusal == kNone || reply->refusal == kNoKeyspace))
+      protection = std::make_shared<const accounts::Protection>(std::move(reply->step.pairs));
+    for (auto& done : served) done(protection);
+    read_for_waiting();
+  };
+  keyspaces_.send(keyspace::kDirectoryName, {.step = {.keys = keyspace::keys_under("")}},
+                  std::move(on_read), kReadTimeout);
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,1 @@
+set(deps kahuna_accounts kahuna_access kahuna_keyspace kahuna_runtime)
