@@ -109,8 +109,8 @@ kahuna_script_test(shared_keys gateway/shared_keys.py ${server} COVERS kahuna/ga
 kahuna_script_test(redis_clients redis_clients/run.py ${server} ${scratch}/redis-clients --quick LABELS gateway TIMEOUT 1800
                    PACKAGES redis-tools ${pip} npm default-jdk-headless maven ruby-sidekiq php-cli php-predis)
 
-foreach(story recorded statements failures keyspaces edges operating)
-  kahuna_script_test(etcd_${story} etcd/${story}.py ${server} PACKAGES etcd-client curl openssl COVERS kahuna/gateway/etcd kahuna/keyspace)
+foreach(story recorded statements failures keyspaces edges operating protected)
+  kahuna_script_test(etcd_${story} etcd/${story}.py ${server} PACKAGES etcd-client curl openssl COVERS kahuna/gateway/etcd kahuna/keyspace kahuna/accounts)
 endforeach()
 foreach(story phases members usage)
   kahuna_script_test(operations_${story} operations/${story}.py ${server} COVERS kahuna/node/operations kahuna/node/cluster)
@@ -132,6 +132,7 @@ kahuna_script_test(operations_copies operations/copies.py ${server} COVERS kahun
 kahuna_script_test(operations_two_clusters operations/two_clusters.py ${server} COVERS kahuna/node/peers kahuna/cli/data)
 kahuna_script_test(operations_port_forward operations/port_forward.py ${server} COVERS kahuna/client kahuna/node/routing)
 kahuna_script_test(backup backup/stories.py ${server} PACKAGES curl openssl redis-tools etcd-client zstd COVERS kahuna/backup)
+kahuna_script_test(backup_recover backup/recover.py ${server} COVERS kahuna/backup)
 kahuna_script_test(backup_buckets backup/buckets.py ${server} PACKAGES openssl COVERS kahuna/backup)
 kahuna_script_test(backup_credentials backup/credentials.py ${server} PACKAGES iproute2 COVERS kahuna/backup/s3)
 foreach(story rights certificates browsers entry transitions)

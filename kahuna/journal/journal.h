@@ -48,6 +48,8 @@ struct Options {
   bool distrust_tears = false;
   // Opening reads segments up to three times; those that take no more memory than this, once.
   size_t recovery_bytes_max = size_t{64} << 20;
+  // Recovery shows it each intact entry in the segments, also a released or replaced one. May be empty.
+  std::function<void(PartitionId, const raft::Entry&)> on_entry = {};
 };
 
 // The largest payload of an entry that append() takes: it and its framing fit one segment.

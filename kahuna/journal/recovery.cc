@@ -44,6 +44,7 @@ class Recoverer {
       : suspend_(suspend), place_(place), options_(options) {}
 
   Result<Recovery> run() {
+    out_.replay.on_entry = options_.on_entry;
     RETURN_IF_ERROR(open_files());
     RETURN_IF_ERROR(survey());
     RETURN_IF_ERROR(drop_torn_seals());

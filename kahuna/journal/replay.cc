@@ -33,6 +33,7 @@ void Replay::apply(const Record& record, uint32_t life) {
       group.log.erase(group.log.lower_bound(index), group.log.end());
       [[fallthrough]];
     case RecordType::kCopied:
+      if (on_entry) on_entry(PartitionId(record.head.group), entry_of(record));
       if (index > group.state.released)
         group.log.insert_or_assign(index, Slot{entry_of(record), false, life, record.bytes, 0});
       return;

@@ -18,6 +18,8 @@ namespace kahuna::journal {
 
 class Replay {
  public:
+  decltype(Options::on_entry) on_entry;
+
   // Records of a good body in segment `life`; stops at one that is not well formed.
   void apply_body(ByteView records, uint32_t life);
   // A body known lost though later batches exist: its entries are faulty unless something later

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <filesystem>
 
-#include "kahuna/backup/recover.h"
+#include "kahuna/backup/recovery/recover.h"
 #include "kahuna/cli/arguments/settings.h"
 #include "kahuna/cli/calls/times.h"
 #include "kahuna/cli/calls/verb.h"
@@ -146,6 +146,14 @@ class Founder : public Verb {
       console::print("it has users: add --root-password-file and the flags for TLS\n");
   }
 
+  static std::string names_of(std::vector<std::string> names, size_t most) {
+    std::ranges::sort(names);
+    std::string text;
+    for (size_t i = 0; i < std::min(names.size(), most); ++i)
+      text += (i == 0 ? "" : ", ") + text::quoted(names[i]);
+    return names.size() > most ? fmt::format("{} and {} more", text, names.size() - most) : text;
+  }
+
  private:
   void print_redundancy(const backup::Founded& founded) const {
     if (!founded.replicas)
@@ -158,13 +166,6 @@ class Founder : public Verb {
       console::print(
           "the schedule of backups is paused: run 'kahuna backup schedule resume' unless this is a "
           "trial\n");
-  }
-  static std::string names_of(std::vector<std::string> names, size_t most) {
-    std::ranges::sort(names);
-    std::string text;
-    for (size_t i = 0; i < std::min(names.size(), most); ++i)
-      text += (i == 0 ? "" : ", ") + text::quoted(names[i]);
-    return names.size() > most ? fmt::format("{} and {} more", text, names.size() - most) : text;
   }
 
   backup::Target target_;
@@ -246,8 +247,12 @@ class Recover final : public Founder {
     syntax.rest("survivors", survivors_, "the data directories of all nodes that are left");
     syntax.option("--new-cluster", confirmed_,
                   "required: the old cluster ends, and its latest writes may be lost");
-    syntax.option("--accept-loss", accepts_loss_,
-                  "continue even if no survivor has some ranges of keys");
+    syntax.option("--accept-loss", consent_.accepts_loss,
+                  "continue without the ranges that no survivor has, and undo more than 10 seconds "
+                  "of writes if a transaction is partial");
+    syntax.option(
+        "--keep-partial", consent_.keeps_partial,
+        "keep the partial transactions that are older than 10 seconds, and name their keys");
   }
   Result<> check() override {
     if (survivors_.empty() || survivors_.size() > 25)
@@ -261,7 +266,7 @@ class Recover final : public Founder {
   }
 
   int run(World&, const ConnectOptions& connect) override {
-    const auto done = backup::recover(survivors_, target(), accepts_loss_);
+    const auto done = backup::recover(survivors_, target(), consent_);
     if (!done) return failed_with_files(done.error(), connect);
     std::vector<std::string> lost;
     for (const auto& [start, end] : done->lost) {
@@ -271,22 +276,33 @@ class Recover final : public Founder {
       lost.push_back(text);
       if (!connect.json) console::print("lost: {}\n", text);
     }
+    const backup::Settled& settled = done->settled;
+    const std::vector<std::string> partial(settled.partial_keys.begin(),
+                                           settled.partial_keys.end());
     Object out;
-    out.values("lost", lost).number("committed_intents", done->committed_intents);
-    out.number("dropped_intents", done->dropped_intents).number("damaged_logs", done->damaged_logs);
+    out.values("lost", lost).number("committed_intents", settled.committed_intents);
+    out.number("dropped_intents", settled.dropped_intents)
+        .number("damaged_logs", done->damaged_logs);
+    out.number("undone_records", settled.undone_records).values("partial_keys", partial);
+    if (done->founded && settled.cut != kLatest) out.text("undone_after", time_text(settled.cut));
     if (done->founded) out.append(fields_of(*done->founded));
     if (connect.json) print_json(out);
-    if (!done->founded) {
+    if (!partial.empty()) report_partial(settled, partial, done->founded.has_value());
+    if (!done->founded && partial.empty())
       console::print_error(
           "kahuna: no survivor has these ranges; name more survivors, restore a backup, or add "
           "--accept-loss\n");
-      return kNegative;
-    }
+    if (!done->founded) return kNegative;
     if (connect.json) return kSuccess;
     console::print(
         "recovered {} records; writes that reached no survivor are lost\nwrites of unfinished "
         "transactions: {} committed, {} dropped\n",
-        done->founded->records, done->committed_intents, done->dropped_intents);
+        done->founded->records, settled.committed_intents, settled.dropped_intents);
+    if (settled.undone_records > 0)
+      console::print(
+          "the survivors lack a part of a transaction, so all writes after {} are undone: {} "
+          "records\n",
+          time_text(settled.cut), settled.undone_records);
     if (done->damaged_logs > 0)
       console::print("{} logs were read only up to a damaged entry\n", done->damaged_logs);
     print_starts(*done->founded);
@@ -294,8 +310,22 @@ class Recover final : public Founder {
   }
 
  private:
+  static void report_partial(const backup::Settled& settled, const std::vector<std::string>& keys,
+                             bool are_kept) {
+    constexpr size_t kKeysShown = 50;
+    console::print_error(
+        "kahuna: {}transactions since {} may be there only in part. Their keys include {}\n",
+        are_kept ? "warning: " : "", time_text(settled.partial_since), names_of(keys, kKeysShown));
+    if (are_kept) return;
+    console::print_error(
+        "kahuna: nothing was written. Name more survivors, restore a backup, {}or add "
+        "--keep-partial to keep them as they are\n",
+        settled.has_history ? "add --accept-loss to undo all writes since then, " : "");
+  }
+
   std::vector<std::string> survivors_;
-  bool confirmed_ = false, accepts_loss_ = false;
+  bool confirmed_ = false;
+  backup::RecoveryConsent consent_;
 };
 
 }  // namespace

@@ -33,13 +33,19 @@ flatbuffers::Offset<txn::Write> put_dated_write(flatbuffers::FlatBufferBuilder& 
 
 flatbuffers::Offset<txn::Extent> put_extent(flatbuffers::FlatBufferBuilder& builder,
                                             const partition::PositionRange& range,
+                                            const std::vector<std::string_view>& samples,
                                             const OperationId& operation,
                                             const txn::Transaction& body) {
   std::vector operations{txn_id_of(operation)};
   for (const txn::StoredReceipt* receipt : all(body.receipts()))
     operations.push_back(*receipt->id());
   const auto from = bytes_in(builder, range.start), to = bytes_in(builder, range.end);
-  return txn::CreateExtent(builder, from, to, builder.CreateVectorOfStructs(operations));
+  std::vector<flatbuffers::Offset<txn::Key>> keys;
+  keys.reserve(samples.size());
+  for (const std::string_view key : samples)
+    keys.push_back(txn::CreateKey(builder, bytes_in(builder, key)));
+  const auto sampled = builder.CreateVector(keys);
+  return txn::CreateExtent(builder, from, to, builder.CreateVectorOfStructs(operations), sampled);
 }
 
 }  // namespace
@@ -152,7 +158,8 @@ Request CommitRun::prepare_request(Writes writes, const Record* record, bool is_
       std::ranges::for_each(record->keys, add);
       std::ranges::for_each(ephemeral_.names(), add);
       if (!record->extent || !names.empty()) all_keys = builder.CreateVector(names);
-      if (record->extent) extent = put_extent(builder, *record->extent, command.operation, body_);
+      if (record->extent)
+        extent = put_extent(builder, *record->extent, record->samples, command.operation, body_);
     }
     const auto its_anchor = bytes_in(builder, anchor());
     return txn::CreatePrepare(builder, age_.value(), its_anchor, builder.CreateVector(list),

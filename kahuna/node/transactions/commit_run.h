@@ -58,6 +58,7 @@ class CommitRun {
   struct Record {
     std::vector<std::string_view> keys;
     std::optional<partition::PositionRange> extent;  // in place of them
+    std::vector<std::string_view> samples;           // as in txn::Extent
   };
 
   // `request` is the `commit`, and `body` its body. All outlive the run.

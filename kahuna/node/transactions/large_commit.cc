@@ -166,11 +166,28 @@ Duration LargeCommit::time_of_next_attempt() const {
 
 // --- the phases ---
 
+// The extent also spans partitions that the transaction does not write.
+std::vector<std::string_view> LargeCommit::sample_keys() const {
+  std::vector<std::string_view> samples;
+  size_t room = run_.world().bytes_max / 2;
+  for (auto next = keys_.begin(); next != keys_.end();) {
+    const partition::Descriptor& owner = map_.owner_of(next->position);
+    next = std::ranges::partition_point(
+        next, keys_.end(), [&](const PieceKey& key) { return owner.contains(key.position); });
+    const std::string_view key = std::prev(next)->key;
+    constexpr size_t kTableBytes = 24;
+    if (key.size() + kTableBytes > room) break;
+    room -= key.size() + kTableBytes;
+    samples.push_back(key);
+  }
+  return samples;
+}
+
 Result<bool> LargeCommit::prepare_persistent() {
   const auto accept = [this](Response& response) {
     return run_.accept_prepare(response) && !is_decided_;
   };
-  CommitRun::Record record{.extent = partition::PositionRange()};
+  CommitRun::Record record{.extent = partition::PositionRange(), .samples = sample_keys()};
   if (!keys_.empty())
     record.extent = {std::string(keys_.front().position),
                      std::string(keys_.back().position) + '\0'};

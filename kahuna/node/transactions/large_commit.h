@@ -38,6 +38,7 @@ class LargeCommit final : public CommitKeys {
   void on_progress();
   void unlock();
   Duration time_of_next_attempt() const;
+  std::vector<std::string_view> sample_keys() const;
   Result<bool> prepare_persistent();
   Result<bool> check_piece(const Request& piece, Timestamp at);
   void resolve(Timestamp commit);
