@@ -1,9 +1,9 @@
 # The simulated world and its checkers. docs/layering.txt orders the folders.
 kahuna_library(kahuna_sim SUBFOLDERS DEPENDS kahuna_console kahuna_runtime kahuna_raft kahuna_journal kahuna_engine kahuna_partition
                kahuna_gateway kahuna_node kahuna_protocol_clients kahuna_client kahuna_codec kahuna_schemas fmt::fmt
-               kahuna_access kahuna_follow kahuna_importer kahuna_rdb kahuna_undo kahuna_backup OpenSSL::Crypto
+               kahuna_access kahuna_accounts kahuna_follow kahuna_importer kahuna_rdb kahuna_undo kahuna_backup OpenSSL::Crypto
                ALONE libc_guard.cc authority.cc COLD scenarios+of_redis application+protocols+testing
-               UNITS scenarios+of_redis world+faults+history+checkers workloads+models http+redis+model+move+etcd cluster+nodes+injectors+observers+run+cli application+protocols+testing)
+               UNITS scenarios+of_redis world+faults+history+checkers workloads+models http+redis+model+move+etcd cluster+nodes+injectors+observers+endings+run+cli application+protocols+testing)
 # Which probes there are, for --coverage.
 set(probed runtime net kahuna sim)
 set(probed_globs ${probed})

@@ -17,6 +17,7 @@ Cluster::~Cluster() {
 void Cluster::start() {
   for (const size_t node : nodes.all()) nodes.restart(node);
   crashes.disturb_founding();
+  growth.start();
   clients.start(nodes.addresses());
   for (size_t node = members.founders(); node < nodes.size() - options_.vacancies; ++node) {
     members.comes_next(node, Coming::kAsks);
@@ -68,7 +69,7 @@ void Cluster::on_fatal(size_t node, const Error& error) {
   nodes.halt(node, error);
   world_.call_soon([this, node, start = nodes[node].starts, error] {
     if (!nodes.still_runs(node, start)) return;
-    disks.check_fatal(node, error);
+    if (!growth.explains(error)) disks.check_fatal(node, error);
     if (error.code == ErrorCode::kRemoved) members.on_removed(node);
     nodes.crash(node, CrashKind::kProcess);
     nodes.restart_later(node);

@@ -4,6 +4,7 @@
 // nothing in the run can excuse is a violation.
 #pragma once
 
+#include "sim/cluster/injectors/growth.h"
 #include "sim/cluster/observers/observers.h"
 #include "sim/cluster/plan_target.h"
 
@@ -39,6 +40,7 @@ class Cluster final : private Nodes::Supervisor {
   DiskFaults disks{world_, options_, random_, run, nodes, members};
   Clones clones{world_, run, nodes, disks, std::bind_front(&Cluster::clone_options, this)};
   SecondCluster second{world_, run, nodes, members, std::bind_front(&Cluster::clone_options, this)};
+  Growth growth{world_, options_, run, nodes, members};
   AimedCrashes crashes{world_, options_, run, nodes, disks};
   Observers observers{world_, options_, run, nodes, members, upgrades, disks, crashes};
   Inspector inspector{world_, options_, workload_, run, nodes, members, disks, observers.lineage()};

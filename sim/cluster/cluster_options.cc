@@ -128,6 +128,8 @@ ClusterOptions draw_cluster(Spec& spec) {
       spec.duration("rot-newest-after", Duration::seconds(1), Duration::seconds(10));
   if (spec.flag("rot-newest", 75, 100)) o.rots_newest_from = TrueTime() + newest;
   o.joins_elsewhere = spec.flag("joins-elsewhere", 50, 100);
+  // A cluster of 0.5.0 may have grown without the guard.
+  o.guards_growth = spec.flag("guards-growth", 80, 100);
   o.joins_wait = spec.flag("joins-wait", 50, 100);
   o.relays = spec.flag("relays", 60, 100);
   o.restarts_elsewhere = spec.flag("restarts-elsewhere", 15, 100);
@@ -375,6 +377,7 @@ node::Options Cluster::node_options(size_t node) {
     for (const size_t other : nodes.all())
       if (nodes.is_ready(other)) o.cluster = nodes[other].node->cluster();
   }
+  if (restored_.empty()) growth.fit(node, o);
   o.partitions = options_.groups;
   if (!workload_.workload.may_lack(kSplitMergeLevel)) o.replicas = options_.repartitions.replicas;
   o.placement = options_.repartitions.policy;

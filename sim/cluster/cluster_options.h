@@ -26,8 +26,9 @@ RepartitionOptions draw_repartitions(Spec& spec, bool by_default);
 struct ClusterOptions {
   RepartitionOptions repartitions;
   size_t nodes = 3;
-  size_t vacancies = 0;  // machines of these, the last, on which there is no member at first
-  size_t groups = 1;     // user partitions
+  bool guards_growth = false;  // injectors/growth.h
+  size_t vacancies = 0;        // machines of these, the last, on which there is no member at first
+  size_t groups = 1;           // user partitions
   EngineKind engine = EngineKind::kMemory;
   size_t loops = 1;                // event loops of a node, at most
   bool loops_vary = false;         // each start of a node draws how many

@@ -70,7 +70,7 @@ enum class FaultKind : uint8_t {
   kReshape,      // an operator wishes for a split, a merge or a move
   kRollingRestart,  // all nodes are stopped and started, each when the last one serves again
   kCutLink,         // one link between two nodes is cut for the rest of the run
-  kRestore,         // a backup is taken; the run ends with a restore from it (restore.h)
+  kRestore,         // a backup is taken; the run ends with a restore from it (cluster/endings)
   kCutOff,          // once in a run, one node reaches only clients for 30 s
   kWrongClock,      // the wall clock of one machine, always the same, goes wrong or is corrected
   kClone,           // a snapshot of a running node's disk boots on another machine
@@ -266,6 +266,7 @@ class FaultPlan {
   // From outside, by a script: this place in the code acts up on that node at every hit, or no
   // more.
   void hold(std::string_view point, size_t node, bool on);
+  void hold(std::string_view point, NodeHandle machine) { points().hold(point, machine.index); }
   // ... runs `task` when the node next passes that place.
   void on_pass(std::string_view point, size_t node, Callback<void()> task);
   // How often each kind has fired, by name; kinds that exist in this run and never fired count 0.

@@ -155,6 +155,11 @@ class ChoiceDraws {
     run_.heals_all = spec_.flag("heal-all", 50, 100);
     const bool draws_a_period = !run_.scenario && (fault_list_.empty() || fault_list_ == "off");
     run_.has_healthy_period = spec_.flag("healthy-period", draws_a_period ? 55 : 0, 100);
+    const bool draws_an_ending = !run_.scenario && fault_list_.empty();
+    const std::string ending = spec_.choice(
+        "ending",
+        {{"none", 4}, {"recover", draws_an_ending ? 4U : 0U}, {"move", draws_an_ending ? 2U : 0U}});
+    if (ending != "none") run_.ending = ending == "move" ? RunEnding::kMove : RunEnding::kRecover;
     run_.has_bad_disk = draws_fault("bad-disk", 80);
     run_.has_silent_leader = draws_fault("silent-leader", 80);
     const Duration slow_sync =

@@ -14,6 +14,8 @@
 
 namespace kahuna::sim {
 
+enum class RunEnding : uint8_t { kNone, kRecover, kMove };  // cluster/endings
+
 struct RunChoices {
   const Scenario* scenario = nullptr;
   ClusterOptions cluster;
@@ -35,6 +37,7 @@ struct RunChoices {
   bool has_bad_disk = false;
   bool has_silent_leader = false;
   Duration slow_sync;  // of every disk; zero: they are not slowed
+  RunEnding ending = RunEnding::kNone;
 };
 
 // Also draws the workload into `state`. kInvalid: the options contradict each other.

@@ -14,7 +14,10 @@
 #include "sim/cluster/checker_clock.h"
 #include "sim/cluster/cluster.h"
 #include "sim/cluster/leaderless_time.h"
-#include "sim/cluster/restore.h"
+#include "sim/cluster/endings/move.h"
+#include "sim/cluster/endings/protected_keyspaces.h"
+#include "sim/cluster/endings/recover.h"
+#include "sim/cluster/endings/restore.h"
 #include "sim/faults/fault_plan.h"
 #include "sim/faults/spec.h"
 #include "sim/run/choices.h"
@@ -294,8 +297,9 @@ class Run {
         !cluster_->inspector.is_harmed() && serves_all(*cluster_, core))
       violation = check_leader_policy(*world_, *cluster_, state_,
                                       choices_.cluster.repartitions.policy, core);
-    if (!violation && going() && restore_ && !keeps_cut && serves_all(*cluster_, core))
-      violation = restore_->run(core);
+    if (!violation && going() && (restore_ || choices_.ending != RunEnding::kNone) && !keeps_cut &&
+        serves_all(*cluster_, core))
+      violation = restore_ ? restore_->run(core) : run_ending(core);
     if (!violation || !going()) return;
     // Damage had no limit: to stop and say so is right, to lie is not.
     const bool stalled = violation->kind == "liveness" || violation->kind == "repair" ||
@@ -308,6 +312,26 @@ class Run {
       return;
     }
     cluster_->run.report(violation->kind, violation->text);
+  }
+
+  std::optional<Violation> run_ending(const std::vector<size_t>& core) {
+    if (state_.workload.may_lack(kCurrentSemanticLevel)) return std::nullopt;
+    OperatorMachine machine(*world_, *cluster_, state_);
+    machine.start();
+    Result<> result;
+    if (choices_.ending == RunEnding::kRecover) {
+      if (world_->random("recover-in-pieces").chance(1, 4))
+        plan_->hold("small_commit_goes_in_pieces", machine.handle());
+      result = end_with_recovery(machine, core);
+    } else {
+      result = end_with_token_floor(machine, core);
+    }
+    if (result && choices_.ending == RunEnding::kMove && !state_.authority) {
+      seeded_secrets_.emplace(options_.seed);
+      result = machine.perform([&](Suspend s) { return check_protected_keyspaces(s, machine); });
+    }
+    if (result || world_->stopped()) return std::nullopt;
+    return Violation{"ending", result.error().text + "\n" + cluster_->inspector.describe()};
   }
 
   BadDisks bad_disks() const {
@@ -468,6 +492,7 @@ class Run {
   std::optional<LeaderlessTime> leaderless_;
   std::unique_ptr<Recorder> recorder_;
   std::unique_ptr<Restore> restore_;
+  std::optional<Authority> seeded_secrets_;  // in a run without TLS
   std::unique_ptr<FaultPlan> plan_;
   std::unique_ptr<AimedFaults> aimed_;
   std::optional<Pacing> pacing_;

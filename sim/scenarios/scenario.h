@@ -346,7 +346,7 @@ inline constexpr std::string_view kScenarioSpec =
     "focus=none,models=0,save-bytes=16777216,requests-max=65536,request-timeout-ms=10000,"
     "client-stall-ms=30000,"
     "request-memory-bytes=536870912,"
-    "answer-bytes-max=16777216,vacancies=0,flushes-take-time=off,older-programs=0,counters=0,"
+    "answer-bytes-max=16777216,vacancies=0,guards-growth=off,flushes-take-time=off,older-programs=0,counters=0,"
     "redis=0,etcd=0,usage=0,"
     "rest=0,grpc=0,"
     "relays=off,holds-level=off,"

@@ -26,6 +26,10 @@ std::vector<Value> Connection::call(Suspend s, std::span<const Command> commands
 void Connection::note_failure(const Command& command, const Value& reply, Time began) {
   for (const Value& item : reply.items) note_failure(command, item, began);
   if (!reply.is_unknown() && !reply.is_error()) return;
+  // MOV4 of move/moves.h. Only these keys ever follow a Redis.
+  const auto names = [&](std::string_view key) { return command.size() > 1 && command[1] == key; };
+  if (reply.text.starts_with("READONLY") && (names("sent") || names("owed") || names("log")))
+    return;
   if (is_command_error(reply) || reply.text.ends_with(" are reserved") ||
       reply.text.starts_with("ERR Can't execute"))
     return;

@@ -35,6 +35,7 @@ Round::Texts Round::call(const std::string& text) {
     }
     has_ended_ = has_unknown_write_ = writes && !last_call_.is_refused();
     // Only nodes that are down or cut off may know a cursor.
+    require(!last_reply_.text.starts_with("READONLY"), "no followed key");
     require(!is_command_error(last_reply_) || last_reply_.text.starts_with("EXECABORT") ||
                 last_reply_.text == "ERR invalid cursor",
             "no such error");

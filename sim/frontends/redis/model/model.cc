@@ -543,7 +543,6 @@ bool is_command_error(const Value& reply) {
                             kArity,
                             "EXECABORT",
                             "NOSCRIPT",
-                            "READONLY",
                             "NOGROUP",
                             "BUSYGROUP",
                             "BUSYKEY",

@@ -5,8 +5,10 @@
 #include <algorithm>
 #include <array>
 
+#include "kahuna/client/batches.h"
 #include "kahuna/follow/cut_over.h"
 #include "kahuna/follow/follower.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "runtime/probe.h"
 #include "sim/frontends/redis/round.h"
 
@@ -129,7 +131,9 @@ class Moves::MoveRound : public Round {
   }
   bool is_streaming() {
     const auto state = streaming_state();
-    return state && state->source == to_string(source_.address());
+    if (!state || state->source != to_string(source_.address())) return false;
+    epoch_ = state->epoch;
+    return true;
   }
 
   void disturb() {
@@ -184,10 +188,27 @@ class Moves::MoveRound : public Round {
     expect("LRANGE log 0 -1", numbers);
     expect("MULTI;TTL log;LLEN own;EXEC", "-1 1");
     expect("MSET sent 0 later 0", "OK");
+    send_late_batch();
+    expect("MGET sent later never", "0 0 nil");
     if (!has_ended()) SOMETIMES(sim_redis_move_is_cut_over);
   }
 
+  // MOV5. The batch of a snapshot that the network has kept until now.
+  void send_late_batch() {
+    if (has_ended() || epoch_ == 0 || !log_->is_cut_over) return;
+    ImportProcess process(suspend(), caller().issuer);
+    const auto writer = std::make_shared<client::BatchWriter>(*process.client, epoch_);
+    std::vector<client::BatchedWrite> writes;
+    for (const char* key : {"sent", "later", "never"})
+      if (random().chance(2, 3))
+        writes.push_back({.key = partition::database_key(database(), key), .value = "late"});
+    (void)kahuna::await<Result<uint64_t>>(
+        suspend(), [&](auto done) { writer->write(std::move(writes), std::move(done)); });
+    SOMETIMES(sim_replaced_importer_writes);
+  }
+
   Moves& moves_;
+  uint64_t epoch_ = 0;  // of the first importer
   Source source_;
   const std::shared_ptr<MoveLog> log_ = std::make_shared<MoveLog>();
 };

@@ -4,7 +4,8 @@
 //   MOV1 a reader of the followed keys sees whole transactions, and none that the source lacks;
 //   MOV2 after the cut-over the database has each write of the source once, and its own keys unchanged;
 //   MOV3 a key whose time is over stays until the cut-over, and no longer;
-//   MOV4 no client changes a followed key before the cut-over, and every client may afterwards.
+//   MOV4 no client changes a followed key before the cut-over, and every client may afterwards;
+//   MOV5 an importer's batch that arrives after the cut-over changes nothing.
 #pragma once
 
 #include "runtime/timer.h"

@@ -6,6 +6,7 @@
 //   - the chain has the same live records as a full backup at that moment;
 //   - keys have the values that reads of the old cluster showed at the backup's timestamp;
 //   - no fencing token, skipped number or revision of a keyspace is given out again, also by a second restore;
+//   - a sequence that has skipped nothing refuses until its next number is set;
 //   - a reset takes the cluster's clock back to that of its machines;
 //   - clients and watch tokens of the old cluster get an error.
 //
@@ -21,7 +22,7 @@
 #include "kahuna/backup/restore.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/partition/state/dump.h"
-#include "sim/cluster/cluster.h"
+#include "sim/cluster/endings/operator_machine.h"
 
 namespace kahuna::sim {
 
@@ -34,6 +35,7 @@ struct TakenBackup {
   BackupPages full;  // at the same timestamp
   std::map<std::string, std::optional<client::Value>> values;
   uint64_t skipped_numbers = 0;  // more than all clusters since the backup have given out
+  bool sequences_wait = false;   // they skip nothing, and the operator sets their next numbers
   bool resets_clock = false;
 };
 
@@ -57,15 +59,13 @@ class Restore {
  private:
   class Operator;
 
-  // Runs the world until the task has ended, or for some minutes.
-  Result<> perform(std::function<Result<>(Suspend)> task);
   bool has_right_clock(size_t node);
   Result<> restore_and_check(const std::vector<size_t>& founders);
 
   World& world_;
   Cluster& cluster_;
   WorkloadState& workload_;
-  const NodeHandle machine_;
+  OperatorMachine machine_;
   std::unique_ptr<Operator> operator_;
 };
 

@@ -2,82 +2,28 @@
 #include <tuple>
 
 #include "kahuna/backup/restored_state.h"
-#include "kahuna/journal/journal.h"
 #include "kahuna/partition/format/lock.h"
 #include "kahuna/text/encoding.h"
-#include "sim/cluster/restore.h"
+#include "sim/cluster/endings/offline_process.h"
+#include "sim/cluster/endings/restore.h"
 
 namespace kahuna::sim {
 namespace {
 
-// The process of a restore on one founder's machine.
-class RestoreProcess {
- public:
-  RestoreProcess(World& world, Cluster& cluster, size_t node)
-      : world_(world),
-        handle_(cluster.nodes.handle(node)),
-        host_(world.start(handle_)),
-        open_engine_(cluster.engine_of(node)),
-        parts_(std::make_unique<Parts>(host_)) {}
-  ~RestoreProcess() {
-    world_.crash(handle_, CrashKind::kProcess, [this] { parts_.reset(); });
-  }
-  RestoreProcess(const RestoreProcess&) = delete;
-  RestoreProcess& operator=(const RestoreProcess&) = delete;
-
-  Host& host() { return host_; }
-
-  Result<NodeId> format(const std::string& name) {
-    RETURN_IF_ERROR(run([&](Suspend s) -> Result<> {
-      ASSIGN_OR_RETURN(parts_->identity, node::Identity::load(s, host_, name, /*loops=*/1));
-      return {};
-    }));
-    return parts_->identity->node();
-  }
-
-  Result<> write(const engine::WriteBatch& rows, const node::Founding& founding) {
-    return run([&](Suspend s) -> Result<> {
-      Parts& parts = *parts_;
-      ASSIGN_OR_RETURN(parts.engine, open_engine_(s, host_, parts.fibers, "engine"));
-      RETURN_IF_ERROR(parts.engine->write(rows));
-      RETURN_IF_ERROR(await<Result<>>(s, [&](Done done) { parts.engine->flush(std::move(done)); }));
-      ASSIGN_OR_RETURN(parts.journal, journal::Journal::open(s, host_, parts.fibers,
-                                                             {.segment_bytes = size_t{1} << 20,
-                                                              .batch_bytes_max = 4096},
-                                                             [](const Error&) {}));
-      return parts.identity->found(s, host_, founding);
-    });
-  }
-
- private:
-  struct Parts {
-    explicit Parts(Host& host) : fibers(*host.clock, *host.scheduler) {}
-    ~Parts() { fibers.cancel_all(); }
-    Parts(const Parts&) = delete;
-    Parts& operator=(const Parts&) = delete;
-
-    Fibers fibers;
-    std::unique_ptr<node::Identity> identity;
-    std::unique_ptr<journal::Journal> journal;
-    std::unique_ptr<engine::Engine> engine;
-  };
-
-  // After a timeout the task never runs again, since the caller ends the process.
-  Result<> run(const std::function<Result<>(Suspend)>& task) {
-    std::optional<Result<>> result;
-    world_.in_turn(handle_, [&] {
-      parts_->fibers.spawn("restore", [&](Suspend s) { result.emplace(task(s)); });
-    });
-    world_.run_until([&] { return result.has_value(); }, world_.now() + Duration::seconds(600));
-    return result.value_or(fail(ErrorCode::kTimeout, "the restore does not end"));
-  }
-
-  World& world_;
-  const NodeHandle handle_;
-  Host& host_;
-  const node::OpenEngine open_engine_;
-  std::unique_ptr<Parts> parts_;
-};
+Result<> write_restored_store(OfflineProcess& process, const engine::WriteBatch& rows,
+                              const node::Founding& founding) {
+  RETURN_IF_ERROR(process.open_engine());
+  return process.run([&](Suspend s) -> Result<> {
+    OfflineProcess::Parts& parts = process.parts();
+    RETURN_IF_ERROR(parts.engine->write(rows));
+    RETURN_IF_ERROR(await<Result<>>(s, [&](Done done) { parts.engine->flush(std::move(done)); }));
+    ASSIGN_OR_RETURN(parts.journal, journal::Journal::open(
+                                        s, process.host(), parts.fibers,
+                                        {.segment_bytes = size_t{1} << 20, .batch_bytes_max = 4096},
+                                        [](const Error&) {}));
+    return parts.identity->found(s, process.host(), founding);
+  });
+}
 
 // Without deadlines, since a merge converts them to another log time. A lock has some in its value.
 auto content_of(std::string_view position, const partition::RecordRow& record) {
@@ -114,16 +60,18 @@ Result<> compare_with_full_backup(RestoredRecords restored, const BackupPages& f
 
 Result<> write_restored_stores(World& world, Cluster& cluster, const std::vector<size_t>& founders,
                                const TakenBackup& backup) {
-  std::vector<std::unique_ptr<RestoreProcess>> processes;
+  std::vector<std::unique_ptr<OfflineProcess>> processes;
   processes.reserve(founders.size());
   for (const size_t node : founders)
-    processes.push_back(std::make_unique<RestoreProcess>(world, cluster, node));
+    processes.push_back(std::make_unique<OfflineProcess>(world, cluster, node));
   const size_t partitions = world.random("restored-partitions").between(1, 5);
   std::optional<backup::RestoredState> state;
   world.in_turn(cluster.nodes.handle(founders[0]), [&] {
     state.emplace(backup::Target{.directory = {},
                                  .partitions = partitions,
-                                 .skipped_numbers = backup.skipped_numbers,
+                                 .skipped_numbers = backup.sequences_wait
+                                                        ? std::nullopt
+                                                        : std::optional(backup.skipped_numbers),
                                  .resets_clock = backup.resets_clock},
                   processes[0]->host());
   });
@@ -144,11 +92,13 @@ Result<> write_restored_stores(World& world, Cluster& cluster, const std::vector
   state->finish(backup.at, rows);
   node::Founding founding = state->founding();
   for (size_t i = 0; i < founders.size(); ++i) {
-    const std::string& name = cluster.nodes[founders[i]].name;
-    ASSIGN_OR_RETURN(const NodeId id, processes[i]->format(name));
-    founding.members.push_back({id, name, cluster.nodes[founders[i]].address});
+    const Nodes::Slot& founder = cluster.nodes[founders[i]];
+    RETURN_IF_ERROR(processes[i]->load_identity());
+    founding.members.push_back(
+        {processes[i]->parts().identity->node(), founder.name, founder.address});
   }
-  for (const auto& process : processes) RETURN_IF_ERROR(process->write(rows, founding));
+  for (const auto& process : processes)
+    RETURN_IF_ERROR(write_restored_store(*process, rows, founding));
   return {};
 }
 

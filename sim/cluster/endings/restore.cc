@@ -1,4 +1,4 @@
-#include "sim/cluster/restore.h"
+#include "sim/cluster/endings/restore.h"
 
 #include <fmt/core.h>
 
@@ -6,39 +6,31 @@
 #include <array>
 
 #include "kahuna/backup/take.h"
-#include "kahuna/client/locks.h"
 #include "kahuna/client/sequences.h"
 #include "kahuna/client/watch.h"
 #include "kahuna/keyspace/messages.h"
 #include "kahuna/partition/state/dump.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
-#include "sim/cluster/restore_bucket.h"
+#include "sim/cluster/endings/restore_bucket.h"
 
 namespace kahuna::sim {
 namespace {
 
-constexpr Duration kRestoreRetry = Duration::millis(300), kRestoreTimeout = Duration::seconds(300);
+constexpr Duration kRestoreRetry = OperatorMachine::kRetryPause;
 constexpr std::string_view kRestoredName =
     "restored";  // of a hold, a keyspace, a sequence and a key
 // Before a reset, all machines' clocks go back so far.
 constexpr Duration kResetLead = Duration::seconds(200 * 86'400);
 constexpr std::array kChainKeys{"chain-a", "chain-b", "chain/a", "chain/b"};
 
-std::unexpected<Error> broken_promise(std::string text) {
-  return fail(ErrorCode::kDamaged, std::move(text));
-}
-
 }  // namespace
 
 // The client side, in direct style.
 class Restore::Operator {
  public:
-  Operator(Host& host, Cluster& cluster, WorkloadState& workload)
-      : fibers(*host.clock, *host.scheduler), host_(host), cluster_(cluster), workload_(workload) {}
-  ~Operator() { fibers.cancel_all(); }
-  Operator(const Operator&) = delete;
-  Operator& operator=(const Operator&) = delete;
+  explicit Operator(OperatorMachine& machine)
+      : machine_(machine), host_(machine.host()), workload_(machine.workload) {}
 
   void back_up(Suspend s) {
     RandomStream random = host_.random("backups");
@@ -51,7 +43,7 @@ class Restore::Operator {
     TakenBackup taken;
     const size_t count = random.between(1, 4);
     for (size_t number = 1; number <= count && kept_backups; ++number) {
-      client_ = connect(/*ephemeral=*/false);
+      client_ = machine_.connect();
       change_keys(s, random, /*deletes=*/number > 1);
       // Some clusters forget the deleted keys meanwhile.
       const bool forgets =
@@ -64,8 +56,8 @@ class Restore::Operator {
       options.bytes_per_second = random.chance(2, 3) ? 4 << 20 : 0;  // a limit makes pages small
       options.keep_history =
           number < count && random.chance(1, 2) ? Duration::seconds(60) : Duration();
-      taken = retried<TakenBackup>(s, [&]() -> Result<TakenBackup> {
-        client_ = connect(/*ephemeral=*/false);
+      taken = machine_.retried<TakenBackup>(s, [&]() -> Result<TakenBackup> {
+        client_ = machine_.connect();
         if (number == 1) RETURN_IF_ERROR(create_counters(s));
         if (number == count) return try_last_backup(s, options, random);
         RETURN_IF_ERROR(take(s, options));
@@ -82,44 +74,72 @@ class Restore::Operator {
 
   // Takes tokens and revisions, each of which must be above all that were taken before.
   Result<> take_numbers(Suspend s) {
-    old_client_ = std::exchange(client_, connect(/*ephemeral=*/false));
-    const auto ephemeral = connect(/*ephemeral=*/true);
+    old_client_ = std::exchange(client_, machine_.connect());
+    const auto ephemeral = machine_.connect(/*ephemeral=*/true);
     for (int i = 0; i < 2; ++i) {
       // Only the first of these locks is in the backup.
       for (const char* name : {"lock-before", "lock-after"})
-        RETURN_IF_ERROR(rises(name, retried<int64_t>(s, [&] { return lock(s, *client_, name); })));
-      RETURN_IF_ERROR(rises("ephemeral",
-                            retried<int64_t>(s, [&] { return lock(s, *ephemeral, "ephemeral"); })));
+        RETURN_IF_ERROR(rises(name, machine_.retried<int64_t>(s, [&] {
+          return machine_.take_token(s, *client_, name);
+        })));
+      RETURN_IF_ERROR(rises("ephemeral", machine_.retried<int64_t>(s, [&] {
+        return machine_.take_token(s, *ephemeral, "ephemeral");
+      })));
       RETURN_IF_ERROR(
-          rises("the keyspace", retried<int64_t>(s, [&] { return put_in_keyspace(s); })));
-      RETURN_IF_ERROR(rises("the sequence", retried<int64_t>(s, [&] { return next_number(s); })));
+          rises("the keyspace", machine_.retried<int64_t>(s, [&] { return put_in_keyspace(s); })));
+      RETURN_IF_ERROR(rises(
+          "the sequence", machine_.retried<int64_t>(s, [&] { return next_number(s, *client_); })));
     }
     return {};
   }
 
+  // Only a new start ends the wait. Another change of the sequence does not.
+  Result<> confirm_sequence(Suspend s) {
+    const auto own = machine_.connect();
+    const auto alter = [&](client::SequenceChange change) {
+      machine_.retried<bool>(s, [&] {
+        return await<Result<bool>>(s, [&](auto done) {
+          client::alter_sequence(*own, kRestoredName, change, std::move(done));
+        });
+      });
+    };
+    for (const bool is_gapless : {false, true}) {
+      const bool refuses = machine_.retried<bool>(s, [&]() -> Result<bool> {
+        const Result<int64_t> number = next_number(s, *own);
+        if (number || number.error().code == ErrorCode::kInvalid) return !number;
+        return fail(number.error());
+      });
+      if (!refuses) return broken_promise("a restored sequence gives a number unconfirmed");
+      alter({.gapless = is_gapless});
+    }
+    SOMETIMES(sim_restored_sequence_waits);
+    alter({.next = numbers_.at("the sequence") + 1});
+    return {};
+  }
+
   void take_watch_token(Suspend s) {
-    token_ = retried<std::string>(s, [&] { return watch(s, {}); });
+    token_ = machine_.retried<std::string>(s, [&] { return watch(s, {}); });
   }
 
   // After take_numbers() on the restored cluster.
   Result<> check_restored(Suspend s) {
     for (const auto& [key, expected] : backup->values) {
       const auto found =
-          retried<std::optional<client::Found>>(s, [&] { return read(s, key, kLatest); });
+          machine_.retried<std::optional<client::Found>>(s, [&] { return read(s, key, kLatest); });
       if (found.has_value() != expected.has_value() ||
           (found &&
            (found->value.value != expected->value || found->value.revision != expected->revision)))
         return broken_promise(fmt::format("key {} differs from its state at the backup", key));
       if (found) RETURN_IF_ERROR(check_is_reset(found->value.version));
     }
-    RETURN_IF_ERROR(check_is_reset(retried<Timestamp>(s, [&] {
+    RETURN_IF_ERROR(check_is_reset(machine_.retried<Timestamp>(s, [&] {
       return await<Result<Timestamp>>(
           s, [&](auto done) { client::now(*client_, std::nullopt, std::move(done)); });
     })));
     const auto written = await<Result<client::WriteReply>>(
         s, [&](auto done) { old_client_->set(kRestoredName, "", {}, std::move(done)); });
     if (written) return broken_promise("a client of the old cluster writes to the restored one");
-    return retried<Result<>>(s, [&]() -> Result<Result<>> {
+    return machine_.retried<Result<>>(s, [&]() -> Result<Result<>> {
       const Result<std::string> resumed = watch(s, token_);
       if (resumed) return Result<>(broken_promise("a watch of the old cluster goes on"));
       if (resumed.error().code != ErrorCode::kTooOld) return fail(resumed.error());
@@ -127,46 +147,15 @@ class Restore::Operator {
     });
   }
 
-  Fibers fibers;
   std::optional<TakenBackup> backup;
   Result<> kept_backups;  // of check_backups()
-  std::string last_error;
 
  private:
-  template <class T, class Attempt>
-  T retried(Suspend s, Attempt attempt) {
-    while (true) {
-      Result<T> result = attempt();
-      if (result) return *std::move(result);
-      last_error = result.error().text;
-      s.sleep_until(host_.clock->now() + kRestoreRetry);
-    }
-  }
-
-  std::unique_ptr<client::Client> connect(bool ephemeral) {
-    client::Options options{.endpoints = cluster_.nodes.addresses(),
-                            .timeout = Duration::seconds(30),
-                            .attempt_timeout = Duration::seconds(3),
-                            .entity = ++clients_,
-                            .ephemeral = ephemeral};
-    if (workload_.authority) options.tls = workload_.authority->context({.name = "root"});
-    return client::Client::create(host_, std::move(options));
-  }
-
   Result<client::Reply> ask(Suspend s, client::Request request) {
-    return await<Result<client::Reply>>(
-        s, [&](auto done) { client_->ask(std::move(request), std::move(done)); });
+    return ask_cluster(s, *client_, std::move(request));
   }
-
   Result<keyspace::Reply> call_keyspace(Suspend s, const keyspace::Request& request) {
-    ASSIGN_OR_RETURN(const client::Reply reply,
-                     ask(s, {.kind = keyspace::kind_of(request),
-                             .writes = true,
-                             .key = std::string(keyspace::kNamePrefix).append(kRestoredName),
-                             .body = keyspace::encode(request)}));
-    auto decoded = keyspace::decode_reply(reply.body);
-    if (!decoded) return fail(ErrorCode::kUnknown, "the keyspace's reply was lost");
-    return *std::move(decoded);
+    return ask_keyspace(s, *client_, kRestoredName, request);
   }
 
   Result<int64_t> put_in_keyspace(Suspend s) {
@@ -178,24 +167,13 @@ class Restore::Operator {
     return reply.status.revision;
   }
 
-  Result<int64_t> next_number(Suspend s) {
+  static Result<int64_t> next_number(Suspend s, client::Client& client) {
     ASSIGN_OR_RETURN(const auto numbers,
                      await<Result<std::optional<client::Numbers>>>(s, [&](auto done) {
-                       client::next_numbers(*client_, kRestoredName, 1, {}, std::move(done));
+                       client::next_numbers(client, kRestoredName, 1, {}, std::move(done));
                      }));
     if (!numbers) return fail(ErrorCode::kNotFound, "the sequence is missing");
     return numbers->first;
-  }
-
-  // Returns the fencing token. The lock expires soon.
-  Result<int64_t> lock(Suspend s, client::Client& client, std::string_view name) {
-    const client::LockOptions options{.owner = std::to_string(++owners_),
-                                      .ttl = Duration::millis(100)};
-    ASSIGN_OR_RETURN(const client::Grant grant, await<Result<client::Grant>>(s, [&](auto done) {
-                       client::acquire_lock(client, name, options, std::move(done));
-                     }));
-    if (!grant.granted) return fail(ErrorCode::kInUse, fmt::format("{} is taken", name));
-    return grant.token.value();
   }
 
   Result<> check_is_reset(Timestamp version) const {
@@ -271,7 +249,7 @@ class Restore::Operator {
 
   Result<> create_counters(Suspend s) {
     RETURN_IF_ERROR(call_keyspace(s, {.what = keyspace::Request::What::kCreate}));
-    RETURN_IF_ERROR(lock(s, *client_, "lock-before"));
+    RETURN_IF_ERROR(machine_.take_token(s, *client_, "lock-before"));
     RETURN_IF_ERROR(await<Result<bool>>(s, [&](auto done) {
       client::create_sequence(*client_, kRestoredName, {.gapless = true}, std::move(done));
     }));
@@ -298,7 +276,7 @@ class Restore::Operator {
     ASSIGN_OR_RETURN(const Timestamp before, await<Result<Timestamp>>(s, [&](auto done) {
                        client::now(*client_, std::nullopt, std::move(done));
                      }));
-    RETURN_IF_ERROR(hold(s, before, kRestoreTimeout));
+    RETURN_IF_ERROR(hold(s, before, OperatorMachine::kTimeout));
     if (random.chance(1, 2)) change_keys(s, random, /*deletes=*/true);
     ASSIGN_OR_RETURN(const backup::Summary summary, take(s, options));
     TakenBackup taken{.at = summary.at,
@@ -332,11 +310,10 @@ class Restore::Operator {
     return {};
   }
 
+  OperatorMachine& machine_;
   Host& host_;
-  Cluster& cluster_;
   WorkloadState& workload_;
   std::unique_ptr<client::Client> client_, old_client_;
-  uint64_t clients_ = 0, owners_ = 0;
   std::map<std::string, int64_t> numbers_;  // the last of each lock and of the keyspace
   std::string token_;
   Timestamp strict_snapshot_;  // the last one
@@ -345,44 +322,30 @@ class Restore::Operator {
 };
 
 Restore::Restore(World& world, Cluster& cluster, WorkloadState& workload)
-    : world_(world),
-      cluster_(cluster),
-      workload_(workload),
-      machine_(world.add_node("operator", {.client = true})) {}
+    : world_(world), cluster_(cluster), workload_(workload), machine_(world, cluster, workload) {}
 
 Restore::~Restore() {
-  if (operator_) world_.crash(machine_, CrashKind::kProcess, [this] { operator_.reset(); });
+  machine_.stop([this] { operator_.reset(); });
 }
 
 bool Restore::begin_backup() {
   if (operator_ || workload_.workload.may_lack(kLargeValuesLevel)) return false;
-  operator_ = std::make_unique<Operator>(world_.start(machine_), cluster_, workload_);
-  world_.in_turn(machine_, [this] {
-    operator_->fibers.spawn("backup", [this](Suspend s) { operator_->back_up(s); });
-  });
+  machine_.start();
+  operator_ = std::make_unique<Operator>(machine_);
+  machine_.spawn("backup", [this](Suspend s) { operator_->back_up(s); });
   return true;
 }
 
-Result<> Restore::perform(std::function<Result<>(Suspend)> task) {
-  const auto result = std::make_shared<std::optional<Result<>>>();
-  world_.in_turn(machine_, [&] {
-    operator_->fibers.spawn("operator", [result, task](Suspend s) { result->emplace(task(s)); });
-  });
-  world_.run_until([&] { return cluster_.run.stuck() || result->has_value(); },
-                   world_.now() + kRestoreTimeout);
-  return result->value_or(
-      fail(ErrorCode::kTimeout,
-           "a healed cluster does not serve the operator: " + operator_->last_error));
-}
-
 Result<> Restore::restore_and_check(const std::vector<size_t>& founders) {
-  RETURN_IF_ERROR(perform([this](Suspend s) -> Result<> {
+  RETURN_IF_ERROR(machine_.perform([this](Suspend s) -> Result<> {
     operator_->take_watch_token(s);
     return {};
   }));
   // An operator needs longer than this to notice the loss of a cluster.
   world_.run_until(world_.now() + Duration::seconds(5));
   operator_->backup->skipped_numbers += 1000;
+  operator_->backup->sequences_wait =
+      world_.random("sequences-wait", operator_->backup->skipped_numbers).chance(1, 2);
   Result<> written;
   cluster_.refound(founders, [&] {
     written = write_restored_stores(world_, cluster_, founders, *operator_->backup);
@@ -390,7 +353,8 @@ Result<> Restore::restore_and_check(const std::vector<size_t>& founders) {
   });
   RETURN_IF_ERROR(written);
   SOMETIMES(sim_cluster_restored);
-  return perform([this](Suspend s) -> Result<> {
+  return machine_.perform([this](Suspend s) -> Result<> {
+    if (operator_->backup->sequences_wait) RETURN_IF_ERROR(operator_->confirm_sequence(s));
     RETURN_IF_ERROR(operator_->take_numbers(s));
     return operator_->check_restored(s);
   });
@@ -408,7 +372,7 @@ std::optional<Violation> Restore::run(std::vector<size_t> core) {
   if (!operator_) return std::nullopt;
   std::erase_if(core, [&](size_t node) { return !cluster_.nodes.is_ready(node); });
   core.resize(std::min(core.size(), kFoundersMax));
-  Result<> result = perform([this](Suspend s) {
+  Result<> result = machine_.perform([this](Suspend s) {
     while (!operator_->backup) s.sleep_until(s.fibers().clock().now() + kRestoreRetry);
     return operator_->kept_backups ? operator_->take_numbers(s) : operator_->kept_backups;
   });

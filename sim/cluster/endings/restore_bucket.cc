@@ -1,4 +1,4 @@
-#include "sim/cluster/restore_bucket.h"
+#include "sim/cluster/endings/restore_bucket.h"
 
 #include <algorithm>
 #include <utility>
