@@ -135,10 +135,12 @@ kahuna_script_test(backup backup/stories.py ${server} PACKAGES curl openssl redi
 kahuna_script_test(backup_recover backup/recover.py ${server} COVERS kahuna/backup)
 kahuna_script_test(backup_buckets backup/buckets.py ${server} PACKAGES openssl COVERS kahuna/backup)
 kahuna_script_test(backup_credentials backup/credentials.py ${server} PACKAGES iproute2 COVERS kahuna/backup/s3)
-foreach(story rights certificates browsers entry transitions)
+foreach(story rights certificates browsers entry)
   kahuna_script_test(security_${story} security/${story}.py ${server} PACKAGES openssl curl
                      COVERS kahuna/access kahuna/node/auth docs/guides/security.md)
 endforeach()
+kahuna_script_test(security_transitions security/transitions.py ${server} PACKAGES openssl etcd-client
+                   COVERS kahuna/access kahuna/node/auth kahuna/gateway/etcd docs/guides/security.md tests/etcd/caller.py)
 
 # The first release serves none of these loads.
 set(upgrade PACKAGES zstd COVERS schemas runtime/levels.h tests/etcd/caller.py)

@@ -8,6 +8,7 @@ import sys
 import unittest
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from etcd.caller import Caller
 from harness import Cluster, Node, run, until
 from harness.resp import Client, ErrorReply, Unanswered
 from security.secured import PROGRAM, issue, write
@@ -19,7 +20,7 @@ SHARED = [*TRUST, "--tls-cert", "all.pem", "--tls-key", "all.key", "--tls-shared
 class Transitions(unittest.TestCase):
     def setUp(self) -> None:
         self.cluster = Cluster(
-            PROGRAM, protocols=["redis"], flags=["--partitions", 2, "--loops", 2], client_flags=["--timeout=30"]
+            PROGRAM, protocols=["redis", "etcd"], flags=["--partitions", 2, "--loops", 2], client_flags=["--timeout=30"]
         )
         self.addCleanup(self.cluster.close)
         self.addCleanup(self.cluster.check)
@@ -121,6 +122,40 @@ class Transitions(unittest.TestCase):
         self.assertRegex(as_root("second", "user", "list"), "ada +two")
         as_root("second", "user", "drop-old-password", "ada")
         self.assertEqual(accepted(), ["second"])
+
+    def test_an_etcd_watch_that_signs_in_early_outlasts_the_role_anonymous(self) -> None:
+        """etcdctl 3.4 sends tokens only if its first sign-in has succeeded."""
+        self.cluster.client_flags += TRUST
+        for node in self.cluster.nodes:
+            node.flags += SHARED
+        self.cluster.start()
+        for words in (
+            "role add shop",
+            "role grant shop write shop/ --keyspace default",
+            "user add app --new-password-file first",
+            "user grant app shop",
+            "role add anonymous",
+        ):
+            self.cluster.run(*words.split())
+        for scope in [], ["--keyspace", "default"]:
+            self.cluster.run("role", "grant", "anonymous", "write", "", *scope)
+        tls = ssl.create_default_context(cafile="ca.pem")
+        stranger = Caller(self.cluster.addresses("etcd"), flags=["--cacert=ca.pem"], tls=tls)
+        app = Caller(stranger.addresses, flags=[*stranger.flags, "--user=app:first password"], tls=tls)
+        until("the keyspace serves", stranger.serves)
+        watch = self.enterContext(app.spawn("watch", "shop/a", "--rev", stranger.put("shop/a", "open")))
+        self.assertEqual(watch.lines(3), ["PUT", "shop/a", "open"])
+
+        for node in self.cluster.nodes:
+            self.restart(node, "--root-password-file", "second")
+        stranger.put("shop/a", "enforced")
+        self.assertEqual(watch.lines(3), ["PUT", "shop/a", "enforced"])
+
+        self.cluster.run("role", "delete", "anonymous", "--user=root", "--password-file=second")
+        for number in range(3):
+            until("the node refuses strangers", lambda number=number: not stranger.at(number).serves())
+        app.ctl("put", "shop/a", "closed")
+        self.assertEqual(watch.lines(3), ["PUT", "shop/a", "closed"])
 
     def test_flags_that_would_open_the_cluster_are_refused(self) -> None:
         node = self.cluster.nodes[0]
