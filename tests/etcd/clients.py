@@ -8,6 +8,8 @@ import http.server
 import os
 import pathlib
 import re
+import shutil
+import signal
 import subprocess
 import sys
 import threading
@@ -16,11 +18,12 @@ import unittest
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from etcd import recorded
-from etcd.caller import Interactive, decode, encode
-from etcd.postgres import Postgres
-from etcd.servers import HERE, Case, Guarded, Kahuna, leader, only_kahuna
+from etcd.caller import Interactive, Refused, decode, encode
+from etcd.postgres import CYCLE_S, LEASE_S, Postgres
+from etcd.servers import HERE, PASSWORD, Case, Guarded, Kahuna, leader, meanwhile, only_kahuna
 from harness import TIMEOUT_S, until
 from harness.toolchains import lack_of
+from security.secured import certificate_of, context, issue, write
 
 OUTPUT = HERE.parents[1] / "build/etcd-clients"
 GO_FLAGS = [
@@ -162,6 +165,117 @@ class Patroni(Case):
                 self.assertNotIn("demot", servers[self.primary()].log().lower())
                 servers.pop(self.primary()).kill()
                 self.insert(servers, 4)
+
+
+@only_kahuna
+class PatroniTransition(unittest.TestCase):
+    """An operator follows "Protect a running cluster" of docs/guides/security.md while PostgreSQL takes writes."""
+
+    def setUp(self):
+        self.cluster = self.enterContext(Kahuna())
+        self.enterContext(contextlib.chdir(self.cluster.directory))
+        issue("trusted", "/CN=ca", None)
+        write("password", PASSWORD)
+        self.primary = self.enterContext(Postgres("a", self.cluster.default))
+        until("the primary has a table", lambda: "CREATE" in self.primary.sql("create table t (n int)"))
+        self.replica = self.enterContext(Postgres("b", self.cluster.default))
+        until("the replica has the table", lambda: self.replica.sql("select count(*) from t") == "0")
+        self.servers, self.rows, self.is_paused = (self.primary, self.replica), 0, False
+
+    def insert(self, number):
+        self.assertEqual(self.primary.sql(f"insert into t values ({number})"), "INSERT 0 1")
+        self.rows += 1
+        time.sleep(0.1)
+
+    def await_cycles(self, count=2):
+        """Waits until each Patroni has confirmed its role `count` more times."""
+        report = f"INFO: {'PAUSE: ' if self.is_paused else ''}no action. I am"
+        roles = {self.primary: f"{report} (a), the leader with the lock", self.replica: f"{report} (b), a secondary"}
+        goals = {server: server.log().count(role) + count for server, role in roles.items()}
+
+        def are_confirmed():
+            for server in self.servers:
+                self.assertEqual(re.findall(r"(?i).*(?:demot|promot).*", server.log()), [])
+            return all(server.log().count(role) >= goals[server] for server, role in roles.items())
+
+        until("both members confirm their roles", are_confirmed)
+
+    def restart(self, node, *flags):
+        self.cluster.cli("members", "can-stop", node.name, "--wait=60s")
+        node.stop()
+        node.flags += flags
+        node.start().await_log("event=serving")
+        self.await_cycles()
+
+    def set_paused(self, is_paused):
+        """Each member learns of the change by its watch."""
+        self.primary.ctl("pause" if is_paused else "resume")
+        self.is_paused = is_paused
+        self.await_cycles()
+
+    def restart_patroni(self):
+        self.set_paused(True)
+        for server in self.servers:
+            server.restart()
+            self.await_cycles()
+        self.set_paused(False)
+
+    def turn_on_tls(self):
+        for node in self.cluster.nodes:
+            issue(node.name, f"/OU=kahuna-node/CN={node.name}", "trusted")
+            self.restart(node, "--tls-ca", "trusted.pem", *certificate_of(node.name), "--tls-optional")
+
+        # Patroni reads the protocol and the CA only at its start.
+        for server in self.servers:
+            server.configure(protocol="https", cacert=str(shutil.copy("trusted.pem", server.place)))
+        self.restart_patroni()
+        self.cluster.client_flags += ["--tls-ca", "trusted.pem"]
+        self.cluster.default.tls = context()
+
+        self.cluster.cli("tls", "require")
+        self.await_cycles()
+
+    def enforce_users(self):
+        self.cluster.cli("user", "add", "patroni", "--new-password-file", "password")
+        self.cluster.cli("role", "add", "patroni")
+        self.cluster.cli("role", "grant", "patroni", "write", "/service/demo/", "--keyspace", "default")
+        self.cluster.cli("user", "grant", "patroni", "patroni")
+
+        self.cluster.cli("role", "add", "anonymous")
+        self.cluster.cli("role", "grant", "anonymous", "write", "")
+        self.cluster.cli("role", "grant", "anonymous", "write", "", "--keyspace", "default")
+
+        for node in self.cluster.nodes:
+            node.flags.remove("--tls-optional")
+            self.restart(node, "--root-password-file", "password")
+
+    def delete_anonymous(self):
+        """The deletion comes at the worst moment, just before the primary renews its lease."""
+        self.primary.patroni.send_signal(signal.SIGSTOP)
+        time.sleep(CYCLE_S)  # The next cycle is due afterwards.
+        self.cluster.cli("role", "delete", "anonymous", "--user=root", "--password-file=password")
+        self.primary.patroni.send_signal(signal.SIGCONT)
+
+    def check(self, apply_credentials):
+        self.await_cycles()
+        starts = [server.sql("select pg_postmaster_start_time()") for server in self.servers]
+        with meanwhile(self.insert):
+            self.turn_on_tls()
+            self.enforce_users()
+            for server in self.servers:
+                server.configure(username="patroni", password=PASSWORD)
+            apply_credentials()
+            self.delete_anonymous()
+            self.await_cycles(LEASE_S // CYCLE_S + 1)
+            self.set_paused(True)
+        self.assertRaisesRegex(Refused, "user name is empty", self.cluster.default.get, "/service/demo/leader")
+        self.assertEqual([server.sql("select pg_postmaster_start_time()") for server in self.servers], starts)
+        self.assertEqual(self.primary.sql("select left(pg_walfile_name(pg_current_wal_lsn()), 8)"), "00000001")
+        self.assertEqual(self.replica.sql("select received_tli from pg_stat_wal_receiver"), "1")
+        until("the replica has all rows", lambda: self.replica.sql("select count(*) from t") == str(self.rows))
+
+    def test_patroni_gets_its_password_by_a_restart(self):
+        self.check(self.restart_patroni)
 
 
 @only_kahuna

@@ -10,7 +10,10 @@ import signal
 import subprocess
 import tempfile
 
-from harness import reserve_port
+from harness import TIMEOUT_S, reserve_port, run
+
+ENVIRONMENT = {"PATH": "/usr/bin:/bin"}
+LEASE_S, CYCLE_S = 20, 2
 
 
 class Postgres:
@@ -28,7 +31,7 @@ class Postgres:
                     "etcd3": {"hosts": keyspace.addresses},
                     "watchdog": {"mode": "off"},
                     "restapi": {"listen": rest, "connect_address": rest},
-                    "bootstrap": {"dcs": {"ttl": 20, "loop_wait": 2, "retry_timeout": 9}},
+                    "bootstrap": {"dcs": {"ttl": LEASE_S, "loop_wait": CYCLE_S, "retry_timeout": 9}},
                     "postgresql": {
                         "listen": address,
                         "connect_address": address,
@@ -48,19 +51,22 @@ class Postgres:
         )
 
     def __enter__(self):
+        self.start()
+        return self
+
+    def start(self):
         user = "postgres" if os.geteuid() == 0 else None
         if user:
             shutil.chown(self.place, user)
-        with open(self.place / "log", "w") as log:
+        with open(self.place / "log", "a") as log:
             self.patroni = subprocess.Popen(
                 ["patroni", "patroni.yml"],
                 cwd=self.place,
                 user=user,
                 stdout=log,
                 stderr=log,
-                env={"PATH": "/usr/bin:/bin"},
+                env=ENVIRONMENT,
             )
-        return self
 
     def __exit__(self, failure, *_):
         self.kill()
@@ -70,6 +76,22 @@ class Postgres:
 
     def log(self):
         return (self.place / "log").read_text()
+
+    def configure(self, **etcd3):
+        """Adds settings to the section `etcd3`. Patroni reads them at its next start or reload."""
+        path = self.place / "patroni.yml"
+        settings = json.loads(path.read_text())
+        settings["etcd3"] |= etcd3
+        path.write_text(json.dumps(settings))
+
+    def ctl(self, *words):
+        return run("patronictl", "-c", self.place / "patroni.yml", *words, env=ENVIRONMENT).stdout
+
+    def restart(self):
+        """Restarts Patroni. PostgreSQL keeps running only in a paused cluster."""
+        self.patroni.terminate()
+        self.patroni.wait(TIMEOUT_S)
+        self.start()
 
     def kill(self):
         self.patroni.kill()
