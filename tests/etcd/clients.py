@@ -277,6 +277,16 @@ class PatroniTransition(unittest.TestCase):
     def test_patroni_gets_its_password_by_a_restart(self):
         self.check(self.restart_patroni)
 
+    def test_patroni_gets_its_password_by_a_reload(self):
+        """A reloaded Patroni signs in only after the refusal of a read or a write."""
+
+        def reload():
+            for server in self.servers:
+                server.ctl("reload", "demo", server.name, "--force")
+            self.await_cycles()
+
+        self.check(reload)
+
 
 @only_kahuna
 class Kubernetes(unittest.TestCase):
