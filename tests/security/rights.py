@@ -481,7 +481,7 @@ class Rights(Secured):
         ]:
             with self.subTest(words), self.audited(f"action={action} user=keeper"):
                 self.assertEqual(self.kahuna("keeper", *words.split()).returncode, 0)
-        with self.audited("text=\"client|kill 'KILL' 'ID'"):
+        with self.audited("text=\"client|kill 'KILL' 'ID' '999999999'"):
             self.redis("root").record("CLIENT", "KILL", "ID", "999999999")
 
     def test_a_prefix_is_audited_on_request(self):

@@ -100,7 +100,7 @@ Outcome<> Call::authorize_account(Right right, const keyspace::Keys* keys) const
   const Accounts* its = accounts();
   if (!its && !context.service.gate().has_users()) return {};
   if (account.empty() && token.empty())
-    return std::unexpected(Failure{Code::kInvalidArgument, "etcdserver: user name is empty"});
+    return std::unexpected(kNoUser);
   if (!its || !its->users.contains(account) ||
       (!token.empty() && its->users.at(account).password_hash != account_hash))
     return std::unexpected(token.empty() ? kPermissionDenied : kInvalidToken);

@@ -60,9 +60,14 @@ class JsonResponse final : public http::Response {
   }
   void end(http::Headers trailers) override {
     if (missing_bytes_ > 0) return response_->abort();
-    const auto code = Code(std::stoi(trailers.front().value));
-    const std::string text =
-        http::decoded(trailers.back().value, /*plus_is_blank=*/false).value_or("");
+    auto code = Code(std::stoi(trailers.front().value));
+    std::string text = http::decoded(trailers.back().value, /*plus_is_blank=*/false).value_or("");
+    // etcd 3.4 renews a lease without a token. So Patroni signs in only when another call is refused,
+    // and demotes its primary after a final refusal of a renewal. It repeats an unavailable one.
+    if (method_.open_stream == etcd::keep_alive && text == kNoUser.text) {
+      code = Code::kUnavailable;
+      text = "kahuna: the renewal of a lease needs a token; sign in, and try again";
+    }
     const int status = code == Code::kOk ? 200 : http_status_of(code);
     if (method_.span != Span::kStream) {
       if (code != Code::kOk) respond_json(*response_, status, json_of({code, text}));

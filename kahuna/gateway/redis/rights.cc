@@ -46,6 +46,7 @@ Result<> check_permission(node::Caller& caller, const Command& command, Args arg
     if (permission) permission = is_prefix ? caller.may_all(right, name) : caller.may(right, name);
     administers |= right == access::Right::kAdmin && name.empty();
   });
+  constexpr size_t kKillWordsMax = 16;  // all filters of CLIENT KILL, with their values
   // Later arguments may be secrets, as of CONFIG SET requirepass.
   const auto action = [&](size_t words) {
     std::string text(command.name);
@@ -54,7 +55,7 @@ Result<> check_permission(node::Caller& caller, const Command& command, Args arg
     return text;
   };
   if (permission && administers)
-    permission = caller.may_administer(action(2));
+    permission = caller.may_administer(action(command.name == "client|kill" ? kKillWordsMax : 2));
   else if (permission && command.name.starts_with("flush"))
     caller.note("prefix-deleted", action(0));
   if (!permission && permission.error().code == ErrorCode::kDenied && command.name == "scan")

@@ -51,8 +51,7 @@ Failure failure_of(const Error& error) {
                  ? Failure{Code::kResourceExhausted, "kahuna: " + error.text}
                  : failure_of(keyspace::Refusal::kTooLarge);
     case ErrorCode::kDenied: return kPermissionDenied;
-    case ErrorCode::kUnauthenticated:
-      return {Code::kInvalidArgument, "etcdserver: user name is empty"};
+    case ErrorCode::kUnauthenticated: return kNoUser;
     case ErrorCode::kInvalid:
     case ErrorCode::kVersion: return {Code::kFailedPrecondition, "kahuna: " + error.text};
     default: return kLeaderChanged;

@@ -29,6 +29,7 @@ inline const Failure kStopped{Code::kUnavailable, "etcdserver: server stopped"};
 inline const Failure kNoSpace{Code::kResourceExhausted,
                               "etcdserver: mvcc: database space exceeded"};
 inline const Failure kPermissionDenied{Code::kPermissionDenied, "etcdserver: permission denied"};
+inline const Failure kNoUser{Code::kInvalidArgument, "etcdserver: user name is empty"};
 inline const Failure kInvalidToken{Code::kUnauthenticated, "etcdserver: invalid auth token"};
 inline const Failure kTooManyRequests{Code::kResourceExhausted, "etcdserver: too many requests"};
 
