@@ -63,6 +63,7 @@ class StaleSurvivor(unittest.TestCase):
         report, values = self.recovered()
         self.assertEqual(values, {"first"})
         self.assertGreater(report["undone_records"], 0)
+        self.assertEqual(self.recovered("--keep-partial")[1], {"first", "second", "later"})
         report, values = self.recovered(stale=False)
         self.assertEqual((values, report["undone_records"]), ({"second", "later"}, 0))
 
@@ -82,10 +83,11 @@ class StaleSurvivor(unittest.TestCase):
         self.write_everywhere()
         refusal = self.recover()[0]
         self.assertEqual(refusal.returncode, 1)
-        self.assertRegex(refusal.stderr, '(?s)only in part.*"bucket0/k".*--accept-loss.*--keep-partial')
+        self.assertRegex(refusal.stderr, '(?s)only in part.*"bucket0/k".*lag: .*stale.*--undo-partial.*--keep-partial')
+        self.assertEqual(self.recover("--accept-loss")[0].returncode, 1)
         report, values = self.recovered("--keep-partial")
         self.assertEqual((values, report["partial_keys"]), ({"first", "second", "later"}, sorted(KEYS)))
-        self.assertEqual(self.recovered("--accept-loss")[1], {"first"})
+        self.assertEqual(self.recovered("--undo-partial")[1], {"first"})
 
 
 if __name__ == "__main__":

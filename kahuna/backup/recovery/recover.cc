@@ -25,13 +25,17 @@ Result<Recovery> recover(const std::vector<std::string>& directories, const Targ
   Settlement settlement(stores, traces);
   recovery.lost = settlement.lost();
   if (!recovery.lost.empty() && !consent.accepts_loss) return recovery;
-  RETURN_IF_ERROR(settlement.settle(consent.accepts_loss && !consent.keeps_partial));
-  recovery.settled = settlement.settled();
-  if (!recovery.settled.partial_keys.empty() && !consent.keeps_partial) return recovery;
+  const auto may_go_on = [&] {
+    recovery.settled = settlement.settled();
+    return recovery.settled.partial_keys.empty() || consent.reach == CutReach::kNone;
+  };
+  RETURN_IF_ERROR(settlement.settle(consent.reach));
+  for (size_t i = 0; i < stores.size(); ++i)
+    if (settlement.is_lagging(*stores[i])) recovery.lagging.push_back(directories[i]);
+  if (!may_go_on()) return recovery;
   ASSIGN_OR_RETURN(const Timestamp at,
                    settlement.copy(std::bind_front(&NewCluster::add, &cluster)));
-  recovery.settled = settlement.settled();
-  if (!recovery.settled.partial_keys.empty() && !consent.keeps_partial) return recovery;
+  if (!may_go_on()) return recovery;
   for (Survivor& survivor : survivors) RETURN_IF_ERROR(survivor.retire());  // RCV2
   ASSIGN_OR_RETURN(recovery.founded, cluster.finish(at));
   return recovery;

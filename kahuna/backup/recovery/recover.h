@@ -10,14 +10,15 @@
 namespace kahuna::backup {
 
 struct RecoveryConsent {
-  bool accepts_loss = false;   // of ranges, and of the writes behind a cut beyond kCutReach
-  bool keeps_partial = false;  // transactions beyond kCutReach; no cut goes that far then
+  bool accepts_loss = false;  // of ranges
+  CutReach reach = CutReach::kShort;
 };
 
 struct Recovery {
   std::optional<Founded> founded;  // none: a consent is missing
   std::vector<partition::PositionRange> lost;
   Settled settled;
+  std::vector<std::string> lagging;  // directories that lack a part of a transaction
   uint64_t damaged_logs = 0;
 };
 

@@ -139,9 +139,14 @@ Settlement::Replica* Settlement::owner_of(const std::string& position) const {
   return std::prev(ranges_.upper_bound(position))->second.replica;
 }
 
-Result<> Settlement::settle(bool goes_far) {
-  if (!owner_of("")) horizon_ = earliest_cut(/*goes_far=*/false);  // only meta records it
-  earliest_cut_ = earliest_cut(goes_far);
+Result<> Settlement::settle(CutReach reach) {
+  const uint64_t newest_ms = txn::millis_of(newest_);
+  const Timestamp recent = txn::timestamp_of(
+      newest_ms - std::min(static_cast<uint64_t>(kShortReach.millis()), newest_ms));
+  if (!owner_of("")) horizon_ = std::max(horizon_, recent);  // only meta records it
+  earliest_cut_ = reach == CutReach::kNone    ? kLatest
+                  : reach == CutReach::kShort ? std::max(horizon_, recent)
+                                              : horizon_;
   for (auto& [name, trace] : traces_.all()) {
     find_commit(trace);
     if (trace.commit) check_writes(trace);
@@ -152,12 +157,6 @@ Result<> Settlement::settle(bool goes_far) {
     if (range.replica && behind_since_ < newest_) RETURN_IF_ERROR(check_untraced(range));
   if (settled_.cut != kLatest) SOMETIMES(recovery_cuts_a_partial_transaction);
   return {};
-}
-
-Timestamp Settlement::earliest_cut(bool goes_far) const {
-  const uint64_t newest_ms = txn::millis_of(newest_);
-  const uint64_t reach_ms = std::min(static_cast<uint64_t>(kCutReach.millis()), newest_ms);
-  return goes_far ? horizon_ : std::max(horizon_, txn::timestamp_of(newest_ms - reach_ms));
 }
 
 // The anchor forgets a transaction soon. A version at the time of its Decide then shows the commit.
@@ -184,6 +183,7 @@ void Settlement::check_writes(const Trace& trace) {
   bool is_partial = trace.is_aborted;
   const auto note_lack = [&](const Replica& owner) {
     is_partial = true;
+    lagging_.insert(owner.store);
     behind_since_ = std::min({behind_since_, owner.state.last_version(), trace.commit.prev()});
   };
   for (const std::string& position : trace.positions)

@@ -19,8 +19,13 @@
 
 namespace kahuna::backup {
 
-// The reach of a cut without the operator's consent. Failures leave lags far below it.
-inline constexpr Duration kCutReach = Duration::seconds(10);
+// Failures leave lags far below it.
+inline constexpr Duration kShortReach = Duration::seconds(10);
+enum class CutReach : uint8_t {
+  kNone,
+  kShort,
+  kHistory  // as far back as the keys can be read
+};
 
 struct Settled {
   static constexpr size_t kPartialKeysMax = 1000;
@@ -45,8 +50,10 @@ class Settlement {
 
   // The ranges that no survivor has. A transaction keeps its writes outside them.
   std::vector<partition::PositionRange> lost() const;
-  // Call it once. `goes_far`: the cut may lie as far back as the history of the keys.
-  Result<> settle(bool goes_far);
+  // Call it once.
+  Result<> settle(CutReach reach);
+  // Whether the range of one of its replicas lacks a write of a transaction.
+  bool is_lagging(const SurvivingStore& store) const { return lagging_.contains(&store); }
   // Gives all records, and returns the latest time that a survivor knows.
   Result<Timestamp> copy(const AddPage& add);
   const Settled& settled() const { return settled_; }
@@ -59,7 +66,6 @@ class Settlement {
 
   Replica* owner_of(const std::string& position) const;
   void find_commit(Trace& trace) const;
-  Timestamp earliest_cut(bool goes_far) const;
   void check_writes(const Trace& trace);
   Result<> check_untraced(const Range& range);
   void note_partial(Timestamp commit, std::string_view position);
@@ -72,6 +78,7 @@ class Settlement {
   Timestamp newest_, horizon_, earliest_cut_;
   Timestamp behind_since_ = kLatest;  // STL3: the earliest end of a range that is behind
   std::set<std::pair<Timestamp, std::string_view>> checked_;  // writes; views into the traces
+  std::set<const SurvivingStore*> lagging_;
   Settled settled_;
 };
 

@@ -248,11 +248,11 @@ class Recover final : public Founder {
     syntax.option("--new-cluster", confirmed_,
                   "required: the old cluster ends, and its latest writes may be lost");
     syntax.option("--accept-loss", consent_.accepts_loss,
-                  "continue without the ranges that no survivor has, and undo more than 10 seconds "
-                  "of writes if a transaction is partial");
-    syntax.option(
-        "--keep-partial", consent_.keeps_partial,
-        "keep the partial transactions that are older than 10 seconds, and name their keys");
+                  "continue even if no survivor has some ranges of keys");
+    syntax.option("--undo-partial", undoes_partial_,
+                  "undo a partial transaction also if more than 10 seconds of writes go with it");
+    syntax.option("--keep-partial", keeps_partial_,
+                  "undo no write, and name the keys of partial transactions");
   }
   Result<> check() override {
     if (survivors_.empty() || survivors_.size() > 25)
@@ -262,6 +262,10 @@ class Recover final : public Founder {
       return fail(ErrorCode::kInvalid,
                   "this ends the old cluster for good, and may lose its latest writes; add "
                   "--new-cluster if the other nodes cannot come back");
+    if (undoes_partial_ && keeps_partial_)
+      return fail(ErrorCode::kInvalid, "give either --undo-partial or --keep-partial");
+    if (undoes_partial_) consent_.reach = backup::CutReach::kHistory;
+    if (keeps_partial_) consent_.reach = backup::CutReach::kNone;
     return Founder::check();
   }
 
@@ -287,7 +291,7 @@ class Recover final : public Founder {
     if (done->founded && settled.cut != kLatest) out.text("undone_after", time_text(settled.cut));
     if (done->founded) out.append(fields_of(*done->founded));
     if (connect.json) print_json(out);
-    if (!partial.empty()) report_partial(settled, partial, done->founded.has_value());
+    if (!partial.empty()) report_partial(*done, partial);
     if (!done->founded && partial.empty())
       console::print_error(
           "kahuna: no survivor has these ranges; name more survivors, restore a backup, or add "
@@ -310,21 +314,26 @@ class Recover final : public Founder {
   }
 
  private:
-  static void report_partial(const backup::Settled& settled, const std::vector<std::string>& keys,
-                             bool are_kept) {
-    constexpr size_t kKeysShown = 50;
+  static void report_partial(const backup::Recovery& recovery,
+                             const std::vector<std::string>& keys) {
+    constexpr size_t kKeysShown = 20;
+    const backup::Settled& settled = recovery.settled;
+    const bool are_kept = recovery.founded.has_value();
     console::print_error(
         "kahuna: {}transactions since {} may be there only in part. Their keys include {}\n",
         are_kept ? "warning: " : "", time_text(settled.partial_since), names_of(keys, kKeysShown));
+    if (!recovery.lagging.empty())
+      console::print_error("kahuna: these survivors lag: {}\n",
+                           names_of(recovery.lagging, kKeysShown));
     if (are_kept) return;
     console::print_error(
         "kahuna: nothing was written. Name more survivors, restore a backup, {}or add "
         "--keep-partial to keep them as they are\n",
-        settled.has_history ? "add --accept-loss to undo all writes since then, " : "");
+        settled.has_history ? "add --undo-partial to undo all writes since then, " : "");
   }
 
   std::vector<std::string> survivors_;
-  bool confirmed_ = false;
+  bool confirmed_ = false, undoes_partial_ = false, keeps_partial_ = false;
   backup::RecoveryConsent consent_;
 };
 

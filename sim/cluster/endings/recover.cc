@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
 #include <numeric>
 
 #include "kahuna/backup/recovery/settlement.h"
@@ -173,9 +174,9 @@ Result<> check_bank(const Bank& bank, const BankRecords& records, const backup::
   return broken_promise(fmt::format("the balances add up to {} after a recovery", sum));
 }
 
-Result<> settle_and_check(backup::Settlement& settlement, const Bank& bank, bool goes_far,
+Result<> settle_and_check(backup::Settlement& settlement, const Bank& bank, backup::CutReach reach,
                           bool has_all_writes) {
-  RETURN_IF_ERROR(settlement.settle(goes_far));
+  RETURN_IF_ERROR(settlement.settle(reach));
   BankRecords records;
   const auto add = [&](const auto& /*page*/, const auto& some, auto /*read*/) -> Result<> {
     for (const auto& [position, record] : some)
@@ -259,7 +260,9 @@ Result<> end_with_recovery(OperatorMachine& machine, const std::vector<size_t>& 
     stores.push_back(&*survivors.back().store);  // NOLINT(bugprone-unchecked-optional-access)
     backup::Settlement settlement(stores, traces);
     if (!settlement.lost().empty() || (takes_all && !left.empty())) continue;
-    return settle_and_check(settlement, bank, random.chance(1, 2), ends_calm && !lag.loses_tails);
+    using enum backup::CutReach;
+    const auto reach = std::array{kShort, kShort, kHistory, kHistory, kNone}[random.below(5)];
+    return settle_and_check(settlement, bank, reach, ends_calm && !lag.loses_tails);
   }
   return {};
 }
