@@ -34,6 +34,19 @@ Protection::Names Protection::of_directory(const keyspace::Request& request) con
   return names;
 }
 
+std::map<std::string, Accounts> Protection::enabled_by(const keyspace::Step& step) const {
+  std::map<std::string, Accounts> enabled;
+  if (step.what == keyspace::Step::What::kPut &&
+      step.keys.key.starts_with(keyspace::kAccountsEntry)) {
+    std::string name = step.keys.key.substr(keyspace::kAccountsEntry.size());
+    if (Accounts its = decode_accounts(step.value); its.is_enabled && !accounts_.contains(name))
+      enabled.emplace(std::move(name), std::move(its));
+  }
+  for (const auto* branch : {&step.then, &step.otherwise})
+    for (const keyspace::Step& inner : *branch) enabled.merge(enabled_by(inner));
+  return enabled;
+}
+
 void Protection::add_step(const keyspace::Step& step, Names& names) const {
   using enum keyspace::Step::What;
   if (step.what != kTxn) add_keys(step.keys, step.what != kRange, names);

@@ -23,6 +23,8 @@ class Protection {
   Names of_keyspace(const std::string& name) const;
   // For a request to the directory. Everybody may read the ports and owners.
   Names of_directory(const keyspace::Request& request) const;
+  // The accounts with which a step in the directory would protect further keyspaces.
+  std::map<std::string, Accounts> enabled_by(const keyspace::Step& step) const;
   // The keyspace is protected.
   const Accounts& accounts_of(const std::string& name) const { return accounts_.at(name); }
 

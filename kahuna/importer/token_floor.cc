@@ -15,7 +15,7 @@ Result<> raise_token_floor(Suspend s, client::Client& client) {
   do {
     client::Request request{.kind = static_cast<uint8_t>(partition::kTokenFloor),
                             .writes = true,
-                            .key = "tokens",
+                            .key = "of all locks",
                             .body = partition::encode_floor_raise(raise)};
     ASSIGN_OR_RETURN(client::Reply reply, await<Result<client::Reply>>(s, [&](auto done) {
                        client.ask(std::move(request), std::move(done));

@@ -95,8 +95,8 @@ node::OpenFrontend etcd_front(const cli::ServerOptions& options,
                               .progress_interval = given.progress_interval,
                               .limits = limits,
                               .policy = protection.of_etcd()};
-  etcd.on_port_trouble = [&log](const std::string& text) {
-    log.warn("keyspace-port", {{"text", text}});
+  etcd.on_warning = [&log](const char* event, const std::string& text) {
+    log.warn(event, {{"text", text}});
   };
   if (etcd.scheme.empty()) {
     etcd.scheme = options.security.etcd.certificate.empty() ? "http" : "https";

@@ -48,10 +48,18 @@ class KeyspaceUndo {
     RETURN_IF_ERROR(present_.open(s_, job_.into.value_or(job_.prefix)));
     stored_bytes_ = present_.status().bytes;
     job_.counts.creates_keyspace = present_.status().id == 0;
-    if (job_.counts.creates_keyspace && !job_.is_dry) RETURN_IF_ERROR(create());
-    // The accounts come back before the keys, so that the keys are never open to all.
+    Step accounts{.what = Step::What::kTxn}, ports{.what = Step::What::kTxn};
     if (job_.counts.creates_keyspace || (was_deleted() && past_.has_keys()))
-      RETURN_IF_ERROR(restore_directory_entries());
+      RETURN_IF_ERROR(plan_directory_entries(accounts, ports));
+    // The accounts come first. So the keys are never open to all, and a client that is none of their
+    // roots changes nothing.
+    RETURN_IF_ERROR(edit_directory(accounts));
+    if (!accounts.then.empty())
+      job_.warnings.emplace_back(
+          "the keyspace gets its earlier users and roles back, and requires a login if it did "
+          "then");
+    if (job_.counts.creates_keyspace && !job_.is_dry) RETURN_IF_ERROR(create());
+    RETURN_IF_ERROR(edit_directory(ports));
     if (!job_.counts.creates_keyspace && present_.status().revision < past_.status().revision)
       job_.warnings.emplace_back(
           "the keyspace's revision is below the earlier one; restart its clients");
@@ -135,30 +143,30 @@ class KeyspaceUndo {
   }
 
   // A port or user that belongs to another keyspace now stays there.
-  Result<> restore_directory_entries() {
+  Result<> plan_directory_entries(Step& accounts, Step& ports) {
     ASSIGN_OR_RETURN(const Entries then, read_directory(job_.past));
     ASSIGN_OR_RETURN(const Entries now, read_directory(job_.present));
-    Step all{.what = Step::What::kTxn};
     for (const auto& [entry, value] : then) {
       const bool has_accounts = entry == std::string(keyspace::kAccountsEntry) + name_;
       if (!has_accounts && !(job_.counts.creates_keyspace && value == name_)) continue;
       if (!now.contains(entry)) {
-        all.then.push_back(if_unchanged({Step::What::kPut, {entry}, value}, 0));
-        if (has_accounts)
-          job_.warnings.emplace_back(
-              "the keyspace gets its earlier users and roles back, and requires a login if it did "
-              "then");
+        (has_accounts ? accounts : ports)
+            .then.push_back(if_unchanged({Step::What::kPut, {entry}, value}, 0));
       } else if (!has_accounts) {
         job_.warnings.push_back(fmt::format(
             "{} belongs to the keyspace '{}' now; choose another with 'kahuna keyspace alter {}'",
             entry, now.at(entry), name_));
       }
     }
-    if (all.then.empty() || job_.is_dry) return {};
+    return {};
+  }
+
+  Result<> edit_directory(const Step& edit) {
+    if (edit.then.empty() || job_.is_dry) return {};
     RETURN_IF_ERROR(send(keyspace::kDirectoryName,
                          {.what = What::kCreate, .seconds = keyspace::kDirectoryHistorySeconds},
                          Refusal::kKeyspaceExists));
-    RETURN_IF_ERROR(send(keyspace::kDirectoryName, {.step = std::move(all)}));
+    RETURN_IF_ERROR(send(keyspace::kDirectoryName, {.step = edit}));
     return {};
   }
 

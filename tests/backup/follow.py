@@ -23,7 +23,7 @@ from harness import Cluster, Process, reserve_port, until
 from harness.certificates import FOR_LOOPBACK, make_certificate
 from harness.redis_server import redis_server
 from harness.resp import Client, ErrorReply
-from operations.servers import PROGRAM
+from operations.servers import PROGRAM, fetch
 from rdb import MIB, SAMPLE, commands_in, state
 from redis_patterns import Draws
 
@@ -153,6 +153,7 @@ class Follow(unittest.TestCase):
                 self.node(*command)
         for words in ("put", "text", "b"), ("delete", "text"), ("put", "text", "b", "c/1", "b"):
             self.assertIn("the key follows a Redis", self.cluster.run(*words, check=False).stderr, words)
+        self.assertIn("the key follows a Redis", fetch(self.cluster.ports("http")[0], "/v1/keys/text", "b", "PUT")[1])
         self.node("DEL", "c/1")
         self.assertEqual(state(self.node), before)
         self.kahuna_import("--cut-over")

@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
 """protected.py KAHUNA [-k NAME]: the users of a keyspace hold on the native port, and in snapshots."""
 
+import base64
+import contextlib
+import http.client
 import json
 import pathlib
 import sys
@@ -10,7 +13,8 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from etcd.caller import Caller
 from etcd.operating import await_range, enable_auth, real_etcd, refusal
 from etcd.servers import Case, Guarded, meanwhile
-from harness import until
+from harness import Cluster, accepts, until
+from security.secured import PROGRAM
 
 NEEDS_ROOT = "has etcd's users on"
 PLAIN = "user name is empty"
@@ -88,7 +92,21 @@ class WithoutUsers(Case):
         root.token = root("auth/authenticate", name="root", password="pw")["token"]
         with meanwhile(lambda _: (root.put("hidden-name"), other.put("open-name"))):
             top = until("a key is hot", lambda: "open-name" in (top := self.cluster.cli("top", "--json")) and top)
-        self.assertNotIn("hidden-name", top)
+            probe = json.loads(self.cluster.cli("top", "hidden", "--json"))
+        self.assertNotRegex(top, 'hidden-name|"root"')
+        self.assertEqual(probe["writes_per_second"], 0)
+
+    def test_an_undo_of_a_deleted_keyspace_needs_its_root_before_it_changes_anything(self) -> None:
+        protect(self.k, "pw")
+        self.cluster.cli("backup", "before", *login("root", "pw"))
+        self.cluster.cli("keyspace", "delete", self.k.name, *login("root", "pw"))
+        undo = ["undo", "--keyspace", self.k.name, "--from", "before"]
+        self.assertIn(NEEDS_ROOT, self.cluster.cli(*undo, fails=True))
+        self.assertNotIn(self.k.name, self.cluster.listing())
+        self.cluster.cli(*undo, *login("root", "pw"))
+        until("the port is open", lambda: all(accepts(int(each.split(":")[1])) for each in self.k.addresses))
+        await_range(self.k, "app/k", PLAIN)
+        self.assert_protected(self.k, "pw")
 
     def test_a_protected_etcd_stays_protected_there_and_back(self) -> None:
         self.import_from_etcd()
@@ -113,6 +131,23 @@ class WithoutUsers(Case):
         self.assertRegex(said, "nothing was imported: .* of its own.*--without-users")
         self.cluster.cli("import", "etcd.db", "--keyspace", other.name, "--without-users")
         self.assertEqual((other.get("app/k")["value"], other.ctl("user", "list")), ("visible", ""))
+
+
+class Rest(unittest.TestCase):
+    def test_a_backup_needs_the_root_of_a_protected_keyspace(self) -> None:
+        cluster = Cluster(PROGRAM, 1, protocols=["http", "etcd"])
+        cluster.nodes[0].flags += ["--backup-dir", cluster.directory / "backups"]
+        self.enterContext(cluster)
+
+        def back_up(credentials: str = "") -> int:
+            headers = {"authorization": f"Basic {base64.b64encode(credentials.encode()).decode()}"}
+            with contextlib.closing(http.client.HTTPConnection(cluster.addresses("http")[0])) as connection:
+                connection.request("POST", "/v1/backups/full", "{}", headers if credentials else {})
+                return connection.getresponse().status
+
+        self.assertEqual(back_up(), 200)
+        protect(Caller(cluster.addresses("etcd")), "pw")
+        self.assertEqual([back_up(), back_up("app:its"), back_up("root:pw")], [401, 403, 200])
 
 
 class WithUsers(Case):

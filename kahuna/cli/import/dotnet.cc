@@ -37,10 +37,11 @@ class DotnetImport {
                   fmt::format("each of the source's {} nodes lists only its own keys; name the "
                               "URLs of all, with commas",
                               needed));
+    if (!options_.is_dry) RETURN_IF_ERROR(raise_tokens());
     for (const std::string& prefix : options_.prefixes) RETURN_IF_ERROR(copy_prefix(prefix));
     if (options_.copies_sequences)
       RETURN_IF_ERROR(each_page(std::string(kDotnetSequences), &DotnetImport::copy_sequences));
-    return options_.is_dry ? Result<>() : raise_tokens();
+    return {};
   }
 
   int report(const Result<>& done) const {

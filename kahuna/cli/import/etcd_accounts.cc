@@ -61,16 +61,16 @@ Result<ConnectOptions> AccountsImport::begin() {
   accounts::Accounts extended = accounts_;
   extended.users[kLoadingAccount] = {accounts::hash_with_bcrypt(password),
                                      {std::string(accounts::kRootAccount)}};
-  RETURN_IF_ERROR(store(extended));
-  run_for(world_, accounts::kAccountsSpread);
   // The users of a cluster keep their rights, and its native port knows no accounts.
-  const Result<keyspace::Reply> read =
-      KeyspaceClient(world_, connect_).ask(keyspace::kDirectoryName, {.step = {.keys = {entry_}}});
-  if (read) return connect_;
-  if (read.error().code != ErrorCode::kUnauthenticated && read.error().code != ErrorCode::kDenied)
-    return fail(read.error());
-  connect_.security.settings.user = kLoadingAccount;
-  connect_.security.credentials = {kLoadingAccount, password};
+  Result<> stored = store(extended);
+  if (!stored && (stored.error().code == ErrorCode::kUnauthenticated ||
+                  stored.error().code == ErrorCode::kDenied)) {
+    connect_.security.settings.user = kLoadingAccount;
+    connect_.security.credentials = {kLoadingAccount, password};
+    stored = store(extended);
+  }
+  if (!stored) return fail(stored.error());
+  run_for(world_, accounts::kAccountsSpread);
   return connect_;
 }
 

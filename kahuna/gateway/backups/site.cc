@@ -97,12 +97,28 @@ void send_refusal(http::Response& response, bool is_grpc, const Refusal& refusal
   http::respond(response, refusal.status, problem, {{"x-kahuna-backup-outcome", refusal.outcome}});
 }
 
-void serve_job(Suspend s, Runner& runner, const Route& route, const http::Head& head,
-               const std::string& body, http::Response& response) {
-  if (const auto& admission = head.admission) {
-    admission->caller->prepare(s);
-    if (!admission->passes(admission->caller->may_administer(std::string(route.path)))) return;
-  }
+// These jobs read every keyspace, as `kahuna backup` does. The others only touch the node's files,
+// and also work without a quorum.
+bool takes_backup(Action action) {
+  return action == Action::kFull || action == Action::kIncremental ||
+         action == Action::kCoordinated;
+}
+
+Result<> authorize_job(Suspend s, node::Gate& gate, const Route& route,
+                       const std::shared_ptr<node::Caller>& caller) {
+  caller->prepare(s);
+  RETURN_IF_ERROR(caller->may_administer(std::string(route.path)));
+  if (gate.has_users() || !takes_backup(route.action)) return {};
+  const node::Request dump{.command = {.kind = partition::kDump}};
+  return await<Result<>>(s,
+                         [&](auto done) { gate.keyspaces.check(caller, dump, std::move(done)); });
+}
+
+void serve_job(Suspend s, node::Gate& gate, Runner& runner, const Route& route,
+               const http::Head& head, const std::string& body, http::Response& response) {
+  if (const auto& admission = head.admission;
+      admission && !admission->passes(authorize_job(s, gate, route, admission->caller)))
+    return;
   const bool is_grpc = grpc::is_grpc(head);
   if (!http::takes_method(response, head, is_grpc ? "POST" : route.method)) return;
   if (!is_grpc && !head["content-type"].empty() && !head["content-type"].contains("json"))
@@ -132,16 +148,17 @@ class BackupSite final : public http::Site {
                                        std::shared_ptr<http::Response> response) override {
     const Route* route = route_of(head);
     if (!route) return others_->open(std::move(head), std::move(response));
-    if (gate_.may_have_users())
+    if (gate_.may_have_users() || takes_backup(route->action))
       response = head.admission =
           std::make_shared<http::Admission>(gate_, head, grpc::is_grpc(head), response);
     return http::collect(std::move(head), std::move(response), kBodyBytesMax,
                          [this, route](const http::Head& its, const std::string& body,
                                        const std::shared_ptr<http::Response>& back) {
-                           fibers_.spawn("backups", [runner = runner_, route, its = its,
-                                                     body = body, back = back](Suspend s) {
-                             serve_job(s, *runner, *route, its, body, *back);
-                           });
+                           fibers_.spawn("backups",
+                                         [&gate = gate_, runner = runner_, route, its = its,
+                                          body = body, back = back](Suspend s) {
+                                           serve_job(s, gate, *runner, *route, its, body, *back);
+                                         });
                          });
   }
 

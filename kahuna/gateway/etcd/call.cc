@@ -99,8 +99,7 @@ const Accounts* Call::accounts() const {
 Outcome<> Call::authorize_account(Right right, const keyspace::Keys* keys) const {
   const Accounts* its = accounts();
   if (!its && !context.service.gate().has_users()) return {};
-  if (account.empty() && token.empty())
-    return std::unexpected(kNoUser);
+  if (account.empty() && token.empty()) return std::unexpected(kNoUser);
   if (!its || !its->users.contains(account) ||
       (!token.empty() && its->users.at(account).password_hash != account_hash))
     return std::unexpected(token.empty() ? kPermissionDenied : kInvalidToken);
@@ -152,7 +151,9 @@ bool Call::may(const Step& step) {
   if (step.what != Step::What::kTxn) {
     const bool writes = step.what != Step::What::kRange;
     if (!may(writes ? Right::kWrite : Right::kRead, step.keys)) return false;
-    context.service.gate().count_access(caller ? caller->user() : account, writes);
+    // Without users, the report of their rates is open to everybody.
+    if (node::Gate& gate = context.service.gate(); gate.has_users())
+      gate.count_access(caller ? caller->user() : account, writes);
     return !step.wants_previous || may(Right::kRead, step.keys);
   }
   const auto may_compare = [this](const keyspace::Compare& each) {

@@ -53,9 +53,10 @@ class EtcdFrontend final : public node::Frontend {
       if (opened_.contains(port)) continue;
       if (const Result<> opened = open_port({name, port}))
         opened_[port] = name;
-      else if (failed_.insert(port).second && context_.options.on_port_trouble)
-        context_.options.on_port_trouble("the keyspace '" + name +
-                                         "' has no port on this node: " + opened.error().text);
+      else if (failed_.insert(port).second && context_.options.on_warning)
+        context_.options.on_warning(
+            "keyspace-port",
+            "the keyspace '" + name + "' has no port on this node: " + opened.error().text);
     }
   }
 

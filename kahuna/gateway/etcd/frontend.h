@@ -23,8 +23,8 @@ struct Options {
   Duration progress_interval = Duration::seconds(600);
   http::Limits limits;  // of all ports together
   http::AccessPolicy policy;
-  // The port of a keyspace cannot be opened. May be empty.
-  std::function<void(const std::string& text)> on_port_trouble;
+  // For the log. May be empty.
+  std::function<void(const char* event, const std::string& text)> on_warning;
 };
 
 // For node::Options::fronts, once a node.

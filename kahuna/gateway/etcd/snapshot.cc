@@ -205,7 +205,20 @@ class Snapshot : public std::enable_shared_from_this<Snapshot> {
   Sha256 digest_;
 };
 
+void warn_of_passwords(const Call& call, const Accounts& all) {
+  std::string names;
+  for (const auto& [name, user] : all.users)
+    if (!user.password_hash.empty() && !accounts::is_bcrypt_hash(user.password_hash))
+      names += (names.empty() ? "" : ", ") + access::shown(name);
+  if (names.empty() || !call.context.options.on_warning) return;
+  call.context.options.on_warning("snapshot-passwords",
+                                  "etcd cannot check these users' passwords in a snapshot of " +
+                                      access::shown(call.space->name) +
+                                      "; set them again with 'etcdctl user passwd': " + names);
+}
+
 void begin_snapshot(Call& call, Accounts accounts) {
+  warn_of_passwords(call, accounts);
   call.submit({.what = Request::What::kStatus},
               [accounts = std::move(accounts)](Call& self, const Reply& reply) {
                 std::make_shared<Snapshot>(self.shared_from_this(), accounts)->begin(reply.status);

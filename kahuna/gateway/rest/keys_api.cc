@@ -11,6 +11,7 @@
 #include "kahuna/text/writer.h"
 #include "runtime/duration_text.h"
 #include "runtime/reason.h"
+#include "runtime/reason_texts.h"
 
 namespace kahuna::gateway::rest {
 namespace {
@@ -151,6 +152,8 @@ void remove(Suspend s, compat::Operations& operations, const KeysRequest& reques
 void refuse_type(http::Response& response, Type type, Reason cause) {
   switch (type) {
     case Type::kInvalidInput:
+      if (cause == Reason::kReadOnly)
+        return refuse(response, 400, cause, std::string(kFollowedKeyText));
       return refuse(
           response, 400, cause,
           "the key or its value is not allowed: see the limits in docs/reference/limits.md");

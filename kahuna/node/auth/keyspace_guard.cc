@@ -27,13 +27,21 @@ bool is_open_to_all(const Request& request) {
   return read && read->what == keyspace::Request::What::kStatus;
 }
 
+// None: it is no such request, or is malformed.
+std::optional<keyspace::Request> request_to_directory(const Request& request) {
+  if (!names_a_keyspace(request) ||
+      request.command.key != std::string(keyspace::kNamePrefix).append(keyspace::kDirectoryName))
+    return std::nullopt;
+  return keyspace::decode_request(request.command.body);
+}
+
 KeyspaceNames protected_from(const Request& request, const accounts::Protection& protection) {
   const std::string& key = request.command.key;
   if (!names_a_keyspace(request) || !key.starts_with(keyspace::kNamePrefix))
     return protection.all();
   const std::string name = key.substr(keyspace::kNamePrefix.size());
   if (name != keyspace::kDirectoryName) return protection.of_keyspace(name);
-  const std::optional<keyspace::Request> sent = keyspace::decode_request(request.command.body);
+  const std::optional<keyspace::Request> sent = request_to_directory(request);
   return sent ? protection.of_directory(*sent) : protection.all();
 }
 
@@ -41,19 +49,20 @@ KeyspaceNames protected_from(const Request& request, const accounts::Protection&
 struct RootCheck : std::enable_shared_from_this<RootCheck> {
   std::shared_ptr<Caller> caller;
   KeyspaceGuard::Protection protection;
-  KeyspaceNames left;
+  std::vector<std::pair<std::string, const accounts::Accounts*>> left;
+  std::map<std::string, accounts::Accounts> enabled;  // KSG4
   std::string need;
   Callback<void(Result<>)> done;
 
   void go_on() {
     if (left.empty()) return done({});
-    const std::string name = std::move(left.extract(left.begin()).value());
-    caller->may_manage(name, protection->accounts_of(name), need,
-                       [self = shared_from_this()](Result<> allowed) {
-                         if (allowed) return self->go_on();
-                         SOMETIMES(protected_keyspace_refuses_a_client);
-                         self->done(std::move(allowed));
-                       });
+    const auto [name, accounts] = std::move(left.back());
+    left.pop_back();
+    caller->may_manage(name, *accounts, need, [self = shared_from_this()](Result<> allowed) {
+      if (allowed) return self->go_on();
+      SOMETIMES(protected_keyspace_refuses_a_client);
+      self->done(std::move(allowed));
+    });
   }
 };
 
@@ -68,9 +77,13 @@ void KeyspaceGuard::check(std::shared_ptr<Caller> caller, const Request& request
     const auto roots = std::make_shared<RootCheck>();
     roots->caller = std::move(caller);
     roots->protection = *std::move(protection);
-    roots->left = protected_from(request, *roots->protection);
+    for (const std::string& name : protected_from(request, *roots->protection))
+      roots->left.emplace_back(name, &roots->protection->accounts_of(name));
+    if (const std::optional<keyspace::Request> sent = request_to_directory(request))
+      roots->enabled = roots->protection->enabled_by(sent->step);
+    for (const auto& [name, accounts] : roots->enabled) roots->left.emplace_back(name, &accounts);
     roots->need = names_a_keyspace(request) ? "this command needs"
-                                            : "a backup or an undo reads its keys too, and needs";
+                                            : "backups and undo cover its keys too, and need";
     roots->done = std::move(done);
     roots->go_on();
   });
@@ -90,6 +103,8 @@ void KeyspaceGuard::read_for_waiting() {
   auto on_read = [this,
                   served = std::exchange(waiting_, {})](Result<keyspace::Reply> reply) mutable {
     using enum keyspace::Refusal;
+    if (FAULT_POINT(accounts_cannot_be_read))
+      reply = fail(ErrorCode::kTimeout, "no leader answers");
     Result<Protection> protection =
         fail(ErrorCode::kUnavailable, "the node cannot read the accounts of the keyspaces: " +
                                           (reply ? "try again" : reply.error().text));

@@ -4,7 +4,8 @@
 //   KSG1 a client reads or changes a protected keyspace only as an account with its role `root`;
 //   KSG2 a request that reaches all records, such as a backup, needs that role in each protected keyspace;
 //   KSG3 each check follows a read of the directory that began after the request arrived. So the
-//        node keeps no copy, and a request fails while the directory's partition is down.
+//        node keeps no copy, and a request fails while the directory's partition is down;
+//   KSG4 a client enables accounts only as one of their roots. So it never locks itself out halfway.
 #pragma once
 
 #include <memory>

@@ -159,7 +159,8 @@ std::string caches(const Quotas& quotas) {
 }
 
 // Without users, a report is open to everybody, so it names no key of a protected keyspace.
-void hide_keyspace_keys(Suspend s, Gate& gate, bool hides_all, ActivityReport& report) {
+void hide_keyspace_keys(Suspend s, Gate& gate, bool hides_all, bool has_prefix,
+                        ActivityReport& report) {
   std::optional<Result<KeyspaceGuard::Protection>> protection;
   const auto is_hidden = [&](const auto& each) {
     const auto [space, key] = keyspace::split_grant(each.first);
@@ -170,8 +171,15 @@ void hide_keyspace_keys(Suspend s, Gate& gate, bool hides_all, ActivityReport& r
           s, [&](auto done) { gate.keyspaces.read(std::move(done)); });
     return !*protection || !(**protection)->of_keyspace(std::string(space)).empty();
   };
-  for (ActivityReport::Rates* rates : {&report.keys, &report.prefixes, &report.contended})
-    std::erase_if(*rates, is_hidden);
+  std::erase_if(report.prefixes, is_hidden);
+  std::erase_if(report.contended, is_hidden);
+  // The total of a prefix would show whether a hidden key begins with it.
+  if (std::erase_if(report.keys, is_hidden) == 0 || !has_prefix) return;
+  report.all = {};
+  for (const auto& [name, rate] : report.keys) {
+    report.all.reads += rate.reads;
+    report.all.writes += rate.writes;
+  }
 }
 
 }  // namespace
@@ -253,7 +261,8 @@ Result<std::string> Reports::top(Suspend s, const text::Reader& parameters, bool
   all->pending.wait(s);
 
   ActivityReport& report = all->report;
-  hide_keyspace_keys(s, service_.gate(), hides_keyspaces, report);
+  hide_keyspace_keys(s, service_.gate(), hides_keyspaces,
+                     !parameters.bytes("prefix").value_or("").empty(), report);
   const auto count = static_cast<size_t>(parameters.integer("limit", 10));
   text::Object out = with_rate({}, report.all);
   for (const auto& [field, rates] : {std::pair("keys", &report.keys),
