@@ -328,10 +328,23 @@ class Run {
     }
     if (result && choices_.ending == RunEnding::kMove && !state_.authority) {
       seeded_secrets_.emplace(options_.seed);
-      result = machine.perform([&](Suspend s) { return check_protected_keyspaces(s, machine); });
+      const auto disturb = std::bind_front(&Run::disturb_accounts, this, core);
+      result = machine.perform(
+          [&](Suspend s) { return check_protected_keyspaces(s, machine, disturb); });
     }
     if (result || world_->stopped()) return std::nullopt;
     return Violation{"ending", result.error().text + "\n" + cluster_->inspector.describe()};
+  }
+
+  void disturb_accounts(const std::vector<size_t>& core, RandomStream& random) {
+    const bool crashes = random.chance(1, 2);
+    const size_t victim = core[random.below(core.size())];
+    const auto set = [=, this](bool is_on) {
+      if (crashes) return is_on ? cluster_->nodes.crash(victim, CrashKind::kProcess) : cluster_->nodes.restart(victim);
+      for (const size_t node : core) plan_->hold("accounts_cannot_be_read", node, is_on);
+    };
+    world_->call_soon([set] { set(true); });
+    world_->call_at(world_->now() + Duration::millis(1500), [set] { set(false); });
   }
 
   BadDisks bad_disks() const {

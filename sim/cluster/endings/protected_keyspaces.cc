@@ -28,8 +28,10 @@ struct GuardedProbe {
   bool is_harmful = false;  // only clients that must be refused send it
 };
 
-// The first keyspace has etcd's hashes, and the second those of 0.5.0.
-keyspace::Step accounts_entry(const std::string& name, bool is_enabled) {
+// The first keyspace has etcd's hashes, and the second those of 0.5.0. Another keyspace may be
+// given the accounts of one of them.
+keyspace::Step accounts_entry(const std::string& name, bool is_enabled,
+                              const char* given_to = nullptr) {
   constexpr int kLowestBcryptCost = 4;
   const auto hash = [&](std::string_view password) {
     return name == "first" ? accounts::hash_with_bcrypt(password, kLowestBcryptCost)
@@ -41,7 +43,9 @@ keyspace::Step accounts_entry(const std::string& name, bool is_enabled) {
   all.users["backup"] = {hash("shared"), {"root"}};
   all.users["reader"] = {hash("shared"), {"readers"}};
   all.users["certified"] = {"", {"root"}};
-  return {keyspace::Step::What::kPut, {std::string(keyspace::kAccountsEntry) + name}, encode(all)};
+  return {keyspace::Step::What::kPut,
+          {std::string(keyspace::kAccountsEntry) + (given_to ? given_to : name)},
+          encode(all)};
 }
 
 std::vector<GuardedProbe> guarded_probes() {
@@ -69,6 +73,8 @@ std::vector<GuardedProbe> guarded_probes() {
       {"a new owner of a protected keyspace", in_directory({kPut, {"user/a"}, "first"}),
        kFirstSpace},
       {"the theft of an owner", in_directory({kPut, {"user/b"}, "third"}), kSecondSpace, true},
+      {"the protection of another keyspace", in_directory(accounts_entry("second", true, "third")),
+       kSecondSpace, true},
       {"a read of accounts", in_directory({.keys = {"auth/first"}}), kFirstSpace},
       {"a read of all accounts", in_directory({.keys = keys_under("auth/")}), kBothSpaces},
       {"a read of the secret", in_directory({.keys = {"secret"}}), kBothSpaces},
@@ -112,7 +118,8 @@ void protect_keyspaces(Suspend s, OperatorMachine& machine) {
 
 }  // namespace
 
-Result<> check_protected_keyspaces(Suspend s, OperatorMachine& machine) {
+Result<> check_protected_keyspaces(Suspend s, OperatorMachine& machine,
+                                   const std::function<void(RandomStream&)>& disturb) {
   const std::vector<GuardedClient> users{{},
                                          {{"root", "wrong"}},
                                          {{"reader", "shared"}},
@@ -130,6 +137,7 @@ Result<> check_protected_keyspaces(Suspend s, OperatorMachine& machine) {
     for (const GuardedProbe& probe : probes) {
       const bool may_pass = (probe.concerns & ~user.is_root_of) == 0;
       if (random.chance(1, 2) || (may_pass && probe.is_harmful)) continue;
+      if (random.chance(1, 12)) disturb(random);
       const bool has_passed = machine.retried<bool>(s, [&]() -> Result<bool> {
         const Result<client::Reply> reply = ask_cluster(s, *client, probe.request);
         if (reply || reply.error().code == ErrorCode::kUnauthenticated ||

@@ -19,17 +19,20 @@ Connection::Connection(Issuer& issuer, std::string host, bool wants_resp3,
 std::vector<Value> Connection::call(Suspend s, std::span<const Command> commands, int database) {
   const Time began = issuer_.state().now();
   std::vector<Value> replies = send(s, commands, database);
-  for (size_t i = 0; i < commands.size(); ++i) note_failure(commands[i], replies[i], began);
+  // MOV4 of move/moves.h. Only these keys ever follow a Redis.
+  const bool names_followed_key = std::ranges::any_of(commands, [](const Command& command) {
+    return command.size() > 1 &&
+           (command[1] == "sent" || command[1] == "owed" || command[1] == "log");
+  });
+  for (size_t i = 0; i < commands.size(); ++i)
+    if (!names_followed_key || !replies[i].text.starts_with("READONLY"))
+      note_failure(commands[i], replies[i], began);
   return replies;
 }
 
 void Connection::note_failure(const Command& command, const Value& reply, Time began) {
   for (const Value& item : reply.items) note_failure(command, item, began);
   if (!reply.is_unknown() && !reply.is_error()) return;
-  // MOV4 of move/moves.h. Only these keys ever follow a Redis.
-  const auto names = [&](std::string_view key) { return command.size() > 1 && command[1] == key; };
-  if (reply.text.starts_with("READONLY") && (names("sent") || names("owed") || names("log")))
-    return;
   if (is_command_error(reply) || reply.text.ends_with(" are reserved") ||
       reply.text.starts_with("ERR Can't execute"))
     return;

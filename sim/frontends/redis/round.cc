@@ -62,11 +62,13 @@ void Round::expect_no_effect(const std::string& text) {
   if (has_ended_ || caller().pool.is_stopped()) return;
   last_call_ = caller().begin(kDatabaseRoundKey, setup_.arrival, /*writes=*/true);
   last_text_ = text;
-  const std::vector<Command> commands(1, command_of(text));
+  std::vector<Command> commands;
+  for (const std::string& each : split_list(text, ';')) commands.push_back(command_of(each));
   last_reply_ = caller().send(suspend(), commands, random(), database());
   if (last_reply_.text.starts_with("READONLY")) last_reply_ = {.type = Value::Type::kNil};
   if (!caller().end(last_call_, last_reply_)) has_ended_ = has_unknown_write_ = true;
-  require(last_reply_.type == Value::Type::kNil || describe(last_reply_) == "0", "no effect");
+  const Value& last = last_reply_.items.empty() ? last_reply_ : last_reply_.items.back();
+  require(last.type == Value::Type::kNil || describe(last) == "0", "no effect");
 }
 
 void Round::sleep(Duration time) const {

@@ -30,7 +30,7 @@ class Round {
   void require(bool holds, std::string_view rule);
   // `items` are separated by blanks. Empty: later commands check the effect.
   void expect(const std::string& text, const std::string& items);
-  // One attempt of a write that must change nothing. An error reply is allowed.
+  // One attempt of a write that must change nothing; of a transaction, its last write. An error reply is allowed.
   void expect_no_effect(const std::string& text);
   void sleep(Duration time) const;
 

@@ -157,8 +157,11 @@ class Moves::MoveRound : public Round {
   void try_write() {
     constexpr std::array kWrites{"SET sent 0 XX", "DEL owed", "LPOP log", "RPUSHX log 0",
                                  "PEXPIRE sent 1"};
-    if (!caller().issuer.state().workload.may_lack(kImportEpochLevel))
-      expect_no_effect(kWrites.at(random().below(kWrites.size())));
+    if (caller().issuer.state().workload.may_lack(kImportEpochLevel)) return;
+    const char* write = kWrites.at(random().below(kWrites.size()));
+    expect_no_effect(write);
+    // The client's own key is the anchor, so the followed key may be in another partition's Prepare.
+    expect_no_effect(fmt::format("MULTI;SET own{} 1;{};EXEC", random().below(8), write));
   }
 
   // MOV1. A new snapshot has a new owner, and its keys arrive one by one.
