@@ -53,16 +53,29 @@ struct RootCheck : std::enable_shared_from_this<RootCheck> {
   std::map<std::string, accounts::Accounts> enabled;  // KSG4
   std::string need;
   Callback<void(Result<>)> done;
+  bool is_looping = false, has_passed = true;
 
+  // A remembered password is checked at once. The loop keeps the stack flat then.
   void go_on() {
-    if (left.empty()) return done({});
-    const auto [name, accounts] = std::move(left.back());
-    left.pop_back();
-    caller->may_manage(name, *accounts, need, [self = shared_from_this()](Result<> allowed) {
-      if (allowed) return self->go_on();
+    is_looping = true;
+    while (std::exchange(has_passed, false)) {
+      if (left.empty()) return done({});
+      const auto [name, accounts] = std::move(left.back());
+      left.pop_back();
+      caller->may_manage(name, *accounts, need, [self = shared_from_this()](Result<> allowed) {
+        self->on_checked(std::move(allowed));
+      });
+    }
+    is_looping = false;
+  }
+
+  void on_checked(Result<> allowed) {
+    if (!allowed) {
       SOMETIMES(protected_keyspace_refuses_a_client);
-      self->done(std::move(allowed));
-    });
+      return done(std::move(allowed));
+    }
+    has_passed = true;
+    if (!is_looping) go_on();
   }
 };
 
@@ -113,8 +126,9 @@ void KeyspaceGuard::read_for_waiting() {
     for (auto& done : served) done(protection);
     read_for_waiting();
   };
-  keyspaces_.send(keyspace::kDirectoryName, {.step = {.keys = keyspace::keys_under("")}},
-                  std::move(on_read), kReadTimeout);
+  if (!keyspaces_) keyspaces_.emplace(host_, service_);
+  keyspaces_->send(keyspace::kDirectoryName, {.step = {.keys = keyspace::keys_under("")}},
+                   std::move(on_read), kReadTimeout);
 }
 
 }  // namespace kahuna::node

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "kahuna/accounts/protection.h"
@@ -25,7 +26,7 @@ class KeyspaceGuard {
   using Protection = std::shared_ptr<const accounts::Protection>;
 
   // Both outlive it.
-  KeyspaceGuard(Host& host, FrontendApi& service) : service_(service), keyspaces_(host, service) {}
+  KeyspaceGuard(Host& host, FrontendApi& service) : host_(host), service_(service) {}
 
   // Whether a request of that kind may need a check.
   static bool guards(partition::CommandKind kind) {
@@ -41,8 +42,9 @@ class KeyspaceGuard {
  private:
   void read_for_waiting();
 
+  Host& host_;
   FrontendApi& service_;
-  Keyspaces keyspaces_;
+  std::optional<Keyspaces> keyspaces_;  // most nodes never need it
   bool is_reading_ = false;
   std::vector<Callback<void(Result<Protection>)>> waiting_;  // for the next read
 };

@@ -7,6 +7,7 @@
 #include "kahuna/importer/token_floor.h"
 #include "kahuna/partition/format/restored.h"
 #include "runtime/probe.h"
+#include "runtime/reason.h"
 
 namespace kahuna::sim {
 namespace {
@@ -19,8 +20,16 @@ struct MovedLocks {
       const auto client = machine.connect(ephemeral);
       for (size_t i = 0; i < count; ++i) {
         const std::string name = fmt::format("moved{}{}", ephemeral ? "-ephemeral" : "", i);
-        const auto token =
-            machine.retried<int64_t>(s, [&] { return machine.take_token(s, *client, name); });
+        const auto taken =
+            machine.retried<std::optional<int64_t>>(s, [&]() -> Result<std::optional<int64_t>> {
+              const Result<int64_t> token = machine.take_token(s, *client, name);
+              // The workloads' locks may fill an ephemeral memory that the run has lowered.
+              if (!token && ephemeral && token.error().reason == Reason::kQuota)
+                return std::nullopt;
+              return token;
+            });
+        if (!taken) continue;
+        const int64_t token = *taken;
         int64_t& before = last.try_emplace(name, -1).first->second;
         if (token < floor || token <= before)
           return broken_promise(fmt::format("{} gives the token {} after {}, with the floor {}",
