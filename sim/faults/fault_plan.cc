@@ -277,8 +277,7 @@ static bool is_cut_off(World& world) {
 }
 
 bool FaultPoints::fires(const FaultSite& point) {
-  if (!enabled_) return false;
-  if (!passes_.empty()) {
+  if (enabled_ && !passes_.empty()) {
     if (auto pass = passes_.extract({point.name, world_->running_node()})) {
       if (!pass.mapped()) return false;
       ++fired_[point.name];
@@ -287,6 +286,7 @@ bool FaultPoints::fires(const FaultSite& point) {
     }
   }
   if (!held_.empty() && held_.contains({point.name, world_->running_node()})) return true;
+  if (!enabled_) return false;
   Site& site = find(point);
   if (!site.active || !fires(site)) return false;
   // The fibers of clients measure the servers, and how soon a node that is cut off ends its watches.

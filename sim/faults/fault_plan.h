@@ -177,14 +177,18 @@ class FaultPoints final : public FaultInjector {
   // Counted, so that holds may overlap; needs the world.
   void hold(std::string_view point, uint32_t node) { held_.insert({std::string(point), node}); }
   void let_go(std::string_view point, uint32_t node) {
-    held_.erase(held_.find({std::string(point), node}));
+    held_.extract({std::string(point), node});
   }
   // Runs `task` once, within the node's turn, when it next passes that place, which does not fire.
   // Replaces what was asked for there before; an empty task takes it back.
   void on_pass(std::string_view point, uint32_t node, Callback<void()> task) {
     passes_[{std::string(point), node}] = std::move(task);
   }
-  void disable() { enabled_ = false; }
+  // Ends all holds. From now on a site fires only if a later hold asks for it.
+  void disable() {
+    enabled_ = false;
+    held_.clear();
+  }
   const std::map<std::string, uint64_t, std::less<>>& fired() const { return fired_; }
 
  private:
