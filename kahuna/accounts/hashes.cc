@@ -40,10 +40,10 @@ bool is_bcrypt_hash(std::string_view hash) {
 
 std::string hash_with_bcrypt(std::string_view password, int cost) {
   CHECK(fits_bcrypt(password));
-  const std::string random = sha256(access::make_token());
+  const std::string salt = sha256(access::make_token());
   std::array<char, CRYPT_GENSALT_OUTPUT_SIZE> setting{};
-  CHECK(crypt_gensalt_rn("$2b$", cost, random.data(), static_cast<int>(random.size()),
-                         setting.data(), setting.size()));
+  CHECK(crypt_gensalt_rn("$2b$", cost, salt.data(), static_cast<int>(salt.size()), setting.data(),
+                         setting.size()));
   return run_bcrypt(setting.data(), password);
 }
 

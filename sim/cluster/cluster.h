@@ -25,6 +25,7 @@ class Cluster final : private Nodes::Supervisor {
   void start();
   void run_clients() { clients.run(inspector.keys_in(observers.lineage().living())); }
   void calm_down();  // ends the first phase
+  const ClusterOptions& options() const { return options_; }
   bool repartitions() const { return options_.repartitions.on; }
   // Ends all nodes and empties the disks of the founders, on which `write` then makes the directories
   // of a new cluster. No checker looks inside that cluster. False: `write` has failed.

@@ -199,6 +199,13 @@ RepartitionOptions draw_repartitions(Spec& spec, bool by_default) {
   return o.on ? o : RepartitionOptions();
 }
 
+partition::Limits replicated_limits(const ClusterOptions& options) {
+  return {.operation_records_max = options.operation_records_max,
+          .reply_kept_ms = options.reply_kept_ms,
+          .keyspace_step = options.keyspace_step,
+          .forget_after_ms = static_cast<uint64_t>(options.forget_after.nanos() / 1'000'000)};
+}
+
 Duration slowest_transfer(const Workload& workload, const WorldOptions& world) {
   const auto kib = static_cast<int64_t>(workload.value_bytes_max / 1024 + 1);
   return Duration::nanos(kib * world.network.ns_per_kib) + world.disk.per_kib * kib * 2;
@@ -394,11 +401,9 @@ node::Options Cluster::node_options(size_t node) {
   o.journal.copy_forward_segments = options_.copy_forward_segments;
   o.save_entries = options_.save_entries;
   o.unsaved_factor = options_.unsaved_factor;
-  o.limits.operation_records_max = options_.operation_records_max;
-  o.limits.reply_kept_ms = options_.reply_kept_ms;
+  o.limits = replicated_limits(options_);
   o.limits.heads_max = options_.heads_max;
   o.limits.index_step = options_.index_step;
-  o.limits.keyspace_step = options_.keyspace_step;
   o.reply_bytes = options_.reply_bytes;
   if (upgrades.is_older(node)) o.limits.level_max = options_.older_level;
   o.holds_level = options_.holds_level && !upgrades.is_older(node);
@@ -442,7 +447,6 @@ node::Options Cluster::node_options(size_t node) {
   o.request_timeout = options_.request_timeout;
   o.client_limits = {options_.client_stall_max, options_.client_stall_max * 2};
   o.limits.revisions = static_cast<uint32_t>(options_.revisions);
-  o.limits.forget_after_ms = static_cast<uint64_t>(options_.forget_after.nanos() / 1'000'000);
   // A scrub of all journals must end within the time that the check for leaks allows its fiber.
   o.scrub_bytes_per_second =
       std::max(options_.scrub_bytes_per_second, options_.segment_bytes * options_.loops / 32);

@@ -145,6 +145,8 @@ struct ClusterOptions {
   Duration client_stall_max = Duration::seconds(30);  // of input; output may stall twice as long
 };
 ClusterOptions draw_cluster(Spec& spec);
+// The limits that decide how an entry applies.
+partition::Limits replicated_limits(const ClusterOptions& options);
 // The time of the largest value on a link and a disk, and of its write with the slowest latencies.
 Duration slowest_transfer(const Workload& workload, const WorldOptions& world);
 Duration slowest_commit(const Workload& workload, const WorldOptions& world);

@@ -70,7 +70,7 @@ Result<> SurvivingStore::save(partition::StateMachine& state) {
 
 Result<> SurvivingStore::replay(const partition::Descriptor& descriptor,
                                 const node::RecoveredGroups& logs, Traces& traces) {
-  ASSIGN_OR_RETURN(auto opened, partition::StateMachine::open(engine_, descriptor));
+  ASSIGN_OR_RETURN(auto opened, partition::StateMachine::open(engine_, descriptor, limits_));
   Replica replica{std::move(opened), this};
   partition::StateMachine& state = replica.state;
   note_stored_state(replica, traces);

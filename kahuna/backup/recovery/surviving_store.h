@@ -28,8 +28,10 @@ class SurvivingStore {
     std::set<std::pair<partition::TransactionName, std::string>> intents = {};
   };
 
-  // The engine outlives it. `write` writes to that engine.
-  SurvivingStore(engine::Engine& engine, Write write) : engine_(engine), write_(std::move(write)) {}
+  // The engine outlives it. `write` writes to that engine. `limits` are those of the old nodes, since
+  // some of them decide how an entry applies. Only the simulator varies these.
+  SurvivingStore(engine::Engine& engine, Write write, partition::Limits limits = {})
+      : engine_(engine), write_(std::move(write)), limits_(std::move(limits)) {}
   SurvivingStore(const SurvivingStore&) = delete;
   SurvivingStore& operator=(const SurvivingStore&) = delete;
 
@@ -51,6 +53,7 @@ class SurvivingStore {
 
   engine::Engine& engine_;
   const Write write_;
+  const partition::Limits limits_;
   std::deque<Replica> replicas_;
   Timestamp newest_;
   size_t damaged_logs_ = 0;

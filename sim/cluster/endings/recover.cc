@@ -96,7 +96,8 @@ class LaggingSurvivor {
 
   LaggingSurvivor(OperatorMachine& machine, size_t node)
       : process_(machine.world, machine.cluster, node),
-        random_(machine.world.random("lag", node)) {}
+        random_(machine.world.random("lag", node)),
+        limits_(replicated_limits(machine.cluster.options())) {}
 
   Result<> open(const Lag& lag, backup::Traces& traces) {
     RETURN_IF_ERROR(process_.load_identity());
@@ -122,11 +123,12 @@ class LaggingSurvivor {
       is_in_journal = is_in_journal || entry.payload.text().contains(kLastTransfer);
       if (is_in_journal && (!ends.contains(id) || entry.index <= ends[id])) traces.add(entry);
     }
-    store.emplace(engine, [this, &engine](const engine::WriteBatch& batch) {
+    const auto write = [this, &engine](const engine::WriteBatch& batch) {
       return process_.run([&](Suspend s) {
         return engine::write_with_retries(s, *process_.host().clock, engine, batch);
       });
-    });
+    };
+    store.emplace(engine, write, limits_);
     return store->replay(process_.parts().identity->founding()->partitions, logs_, traces);
   }
 
@@ -145,6 +147,7 @@ class LaggingSurvivor {
 
   OfflineProcess process_;
   RandomStream random_;
+  const partition::Limits limits_;
   node::RecoveredGroups logs_;
   std::vector<std::pair<PartitionId, raft::Entry>> journal_;
 
@@ -154,8 +157,11 @@ class LaggingSurvivor {
 
 using BankRecords = std::map<std::string, std::string>;
 
+// The acknowledged transfers that the survivors' logs hold for certain.
+enum class CertainTransfers : uint8_t { kNone, kFirst, kAll };
+
 Result<> check_bank(const Bank& bank, const BankRecords& records, const backup::Settled& settled,
-                    bool has_all_writes) {
+                    CertainTransfers certain) {
   for (const auto& [name, transfer] : bank.transfers) {
     const auto count_in = [&](const auto& keys) {
       return static_cast<size_t>(std::ranges::count_if(
@@ -165,7 +171,9 @@ Result<> check_bank(const Bank& bank, const BankRecords& records, const backup::
     if (found != 0 && found != transfer.buckets.size() && count_in(settled.partial_keys) == 0)
       return broken_promise(fmt::format("a recovery keeps {} of the {} writes of {}", found,
                                         transfer.buckets.size(), name));
-    if (found == 0 && transfer.acknowledged && (has_all_writes || name.starts_with("first")))
+    const auto needed =
+        name.starts_with("first") ? CertainTransfers::kFirst : CertainTransfers::kAll;
+    if (found == 0 && transfer.acknowledged && certain >= needed)
       return broken_promise(fmt::format("a recovery loses {}, which the survivors have", name));
   }
   int64_t sum = 0;
@@ -175,7 +183,7 @@ Result<> check_bank(const Bank& bank, const BankRecords& records, const backup::
 }
 
 Result<> settle_and_check(backup::Settlement& settlement, const Bank& bank, backup::CutReach reach,
-                          bool has_all_writes) {
+                          CertainTransfers certain) {
   RETURN_IF_ERROR(settlement.settle(reach));
   BankRecords records;
   const auto add = [&](const auto& /*page*/, const auto& some, auto /*read*/) -> Result<> {
@@ -188,7 +196,7 @@ Result<> settle_and_check(backup::Settlement& settlement, const Bank& bank, back
   };
   RETURN_IF_ERROR(settlement.copy(add));
   SOMETIMES(sim_cluster_recovered);
-  return check_bank(bank, records, settlement.settled(), has_all_writes);
+  return check_bank(bank, records, settlement.settled(), certain);
 }
 
 // Returns the ends of all logs after the first transfer.
@@ -262,7 +270,12 @@ Result<> end_with_recovery(OperatorMachine& machine, const std::vector<size_t>& 
     if (!settlement.lost().empty() || (takes_all && !left.empty())) continue;
     using enum backup::CutReach;
     const auto reach = std::array{kShort, kShort, kHistory, kHistory, kNone}[random.below(5)];
-    return settle_and_check(settlement, bank, reach, ends_calm && !lag.loses_tails);
+    // The replay of a log ends at a damaged entry, which may lie anywhere.
+    if (std::ranges::any_of(stores, &backup::SurvivingStore::damaged_logs))
+      return settle_and_check(settlement, bank, reach, CertainTransfers::kNone);
+    return settle_and_check(
+        settlement, bank, reach,
+        ends_calm && !lag.loses_tails ? CertainTransfers::kAll : CertainTransfers::kFirst);
   }
   return {};
 }

@@ -2,7 +2,7 @@
 // and some of their logs lose a tail, as those of lagging replicas do. Checked:
 //
 //   - each transfer is whole or absent, and the balances add up, unless the recovery names their keys;
-//   - no cut undoes writes from before the lost tails;
+//   - no cut undoes writes from before the lost tails, unless a log is damaged;
 //   - with all nodes and whole logs, each acknowledged transfer is there.
 //
 // No cluster starts on the recovered records, since the fault `restore` covers that step.
