@@ -11,6 +11,7 @@
 #include "kahuna/partition/format/hidden_keys.h"
 #include "runtime/probe.h"
 #include "sim/frontends/redis/round.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::sim::redis {
 namespace {
