@@ -2,6 +2,7 @@
 // both protocols, so the client and the checker need not know which one a connection speaks.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>

@@ -46,8 +46,10 @@ struct MovedLocks {
       return await<Result<Timestamp>>(
           s, [&](auto done) { client::timestamp(*client, std::nullopt, std::move(done)); });
     }));
-    machine.retried<bool>(
-        s, [&] { return importer::raise_token_floor(s, *client).transform([] { return true; }); });
+    machine.retried<bool>(s, [&]() -> Result<bool> {
+      RETURN_IF_ERROR(importer::raise_token_floor(s, *client));
+      return true;
+    });
     return {};
   }
 
