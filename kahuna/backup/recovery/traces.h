@@ -1,5 +1,5 @@
-// What the survivors know of transactions over several partitions. No replica knows all of one: the
-// anchor's Prepare lists the keys, and a Resolve in any log has the outcome.
+// A trace gathers the survivors' facts about one transaction over several partitions. No replica has
+// all of them: the anchor's Prepare lists the keys, and a Resolve in any log has the outcome.
 #pragma once
 
 #include <map>
