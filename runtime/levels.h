@@ -9,6 +9,7 @@ namespace kahuna {
 
 // Every member of any cluster knows it. Commands carry a log time; those of level 1 do not.
 inline constexpr SemanticLevel kFirstSemanticLevel{2};
+inline constexpr SemanticLevel kOldestLiveLevel{12};       // the last release has it
 inline constexpr SemanticLevel kCurrentSemanticLevel{13};  // the highest that this program knows
 
 // Commands and replies have bodies, versions are timestamps, and records have further fields.
