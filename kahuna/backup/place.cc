@@ -124,7 +124,7 @@ void put_record(engine::WriteBatch& batch, std::string_view position,
                 const partition::RecordRow& record, Index index) {
   std::string row, value;
   partition::make_record_row(position, record.version, index, 0, row);
-  partition::make_record_value(record, kCurrentSemanticLevel, value);
+  partition::make_record_value(record, value);
   batch.put(row, value);
 }
 

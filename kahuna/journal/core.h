@@ -53,7 +53,6 @@ class Core : public std::enable_shared_from_this<Core> {
   void set_memory(Memory memory) { memory_ = std::move(memory); }
   void set_fetch(Fetch fetch) { fetch_ = std::move(fetch); }
   void restate(PartitionId group, const raft::Entry& entry);
-  void raise_format(uint32_t format);
   // The owner is gone: waiters are dropped, the fiber ends.
   void close();
 

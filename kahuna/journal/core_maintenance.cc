@@ -21,12 +21,6 @@ void Core::wake_maintenance() {
   wake();
 }
 
-void Core::raise_format(uint32_t format) {
-  if (format <= format_) return;
-  format_ = format;
-  wake_maintenance();
-}
-
 void Core::maintain(Suspend suspend) {
   while (!closed_ && !fatal_) {
     if (maintenance_step(suspend)) continue;
@@ -37,11 +31,6 @@ void Core::maintain(Suspend suspend) {
 
 // Does one piece of work; false: there is none.
 bool Core::maintenance_step(Suspend suspend) {
-  // Spares of an older format begin another life.
-  while (!spares_.empty() && spares_.front()->header.format < format_) {
-    free_.push_back(std::move(spares_.front()));
-    spares_.pop_front();
-  }
   if (spares_.size() < options_.spare_segments) {
     auto prepared = prepare_spare(suspend);
     if (closed_ || fatal_) return false;

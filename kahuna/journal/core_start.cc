@@ -29,7 +29,7 @@ Result<> Core::start(Suspend suspend, Fibers& fibers) {
   journal_ = found.journal != 0 ? found.journal : host_.random("journal").next() | 1;
   next_life_ = found.next_life;
   next_file_ = found.next_file;
-  format_ = found.format;
+  format_ = std::max(found.format, options_.format);
   if (auto begun = begin_appending(suspend, found); !begun) {
     if (begun.error().code == ErrorCode::kIo)
       await<bool>(suspend, [&](auto done) {
@@ -203,8 +203,6 @@ class OpenJournal : public Journal {
   void restate(PartitionId group, const raft::Entry& entry) override {
     core_->restate(group, entry);
   }
-  void defer_headers() override { core_->raise_format(kDeferringFormatVersion); }
-  void pack_headers() override { core_->raise_format(kFormatVersion); }
   const Statistics& statistics() const override { return core_->statistics(); }
 
  private:
@@ -224,6 +222,20 @@ Result<std::map<PartitionId, RecoveredGroup>> Journal::read(Suspend suspend, Hos
   const SegmentPlace place{host.disk, options.dir, options.direct};
   ASSIGN_OR_RETURN(Recovery found, recover(suspend, place, options));
   return found.replay.groups();
+}
+
+Result<uint32_t> Journal::read_format(Suspend suspend, Host& host, const Options& options) {
+  const SegmentPlace place{host.disk, options.dir, options.direct};
+  const auto names = kahuna::list(suspend, *host.disk, options.dir);
+  if (!names && names.error().code == ErrorCode::kNotFound) return 0;
+  if (!names) return fail(names.error());
+  uint32_t format = 0;
+  for (const std::string& name : *names) {
+    if (!parse_segment_name(name)) continue;
+    ASSIGN_OR_RETURN(const SegmentPtr segment, open_segment(suspend, place, name));
+    format = std::max(format, segment->header.format);
+  }
+  return format;
 }
 
 }  // namespace kahuna::journal

@@ -57,7 +57,7 @@ struct SegmentHeader {
   SegmentId id;
   uint64_t bytes = 0;  // size of the file
   uint32_t unit = 0;   // writes start and end on multiples of this: 512 or 4096
-  SemanticLevel level = kFirstSemanticLevel;
+  SemanticLevel level = kOldestLiveLevel;
   bool for_seal = false;  // made at an open; its first batch is a seal
   uint32_t format = kFirstFormatVersion;
   bool defers_headers() const { return format >= kDeferringFormatVersion; }

@@ -22,6 +22,7 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/journal/format.h"
 #include "kahuna/raft/replica.h"
 #include "runtime/fiber.h"
 #include "runtime/host.h"
@@ -48,6 +49,8 @@ struct Options {
   bool distrust_tears = false;
   // Opening reads segments up to three times; those that take no more memory than this, once.
   size_t recovery_bytes_max = size_t{64} << 20;
+  // Of new segments, unless the journal has a higher one. Tests lower it, to get the journals of earlier releases.
+  uint32_t format = kFormatVersion;
   // Recovery shows it each intact entry in the segments, also a released or replaced one. May be empty.
   std::function<void(PartitionId, const raft::Entry&)> on_entry = {};
 };
@@ -69,6 +72,8 @@ struct RecoveredGroup {
   std::vector<raft::TailEntry> faulty;
   std::string damage;  // where on disk, for people; "" when not known
 };
+
+using RecoveredGroups = std::map<PartitionId, RecoveredGroup>;
 
 struct Statistics {
   uint64_t batches = 0;  // each was made durable on its own
@@ -114,8 +119,9 @@ class Journal {
 
   // What a journal that nobody has open holds. Changes nothing on disk. Suspends. Empty when there
   // is no such directory; errors as of open().
-  static Result<std::map<PartitionId, RecoveredGroup>> read(Suspend suspend, Host& host,
-                                                            const Options& options);
+  static Result<RecoveredGroups> read(Suspend suspend, Host& host, const Options& options);
+  // The highest format of its segments; 0 if it has none. Reads only their headers. Suspends.
+  static Result<uint32_t> read_format(Suspend suspend, Host& host, const Options& options);
 
   // The groups found at open; moves them out.
   virtual std::map<PartitionId, RecoveredGroup> take_recovered() = 0;
@@ -148,11 +154,6 @@ class Journal {
   virtual void set_short_of_room(bool /*is_short*/) {}
 
   virtual const Statistics& statistics() const = 0;
-
-  // Changes to format 2, for good: a batch then takes one write (format.md, "Deferred headers").
-  virtual void defer_headers() {}
-  // Changes to format 3, for good: deferred headers share their pages (format.md, "Packed headers").
-  virtual void pack_headers() {}
 
   // Where live entries are had from when they are to be appended again. Without it, or for what it
   // lacks, they are read from the disk, and a scrub does not free their segment. Called until it is

@@ -5,6 +5,7 @@
 
 #include "kahuna/keyspace/messages.h"
 #include "kahuna/keyspace/uploads.h"
+#include "runtime/old_levels.h"
 
 namespace kahuna::keyspace {
 namespace {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "kahuna/keyspace/uploads.h"
+#include "runtime/old_levels.h"
 #include "runtime/probe.h"
 
 namespace kahuna::keyspace {

@@ -6,7 +6,7 @@
 #include <map>
 
 #include "kahuna/keyspace/view.h"
-#include "runtime/levels.h"
+#include "runtime/old_levels.h"
 
 namespace kahuna::keyspace {
 

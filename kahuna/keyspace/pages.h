@@ -1,7 +1,7 @@
 // Joins the pages of a long read. A leader replies in pages, to serve other requests in between.
 //
 // All pages of a range are read at the revision of the first. Pages of events are joined up to the end of a revision.
-// A request for the keys of a lease that has a limit gets its first page only. Older leaders ignore that limit.
+// A request for the keys of a lease that has a limit gets its first page only.
 // A deletion whose previous pairs do not fit into its reply runs without them, and a range then reads them from the history.
 #pragma once
 

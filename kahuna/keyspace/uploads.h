@@ -1,5 +1,5 @@
 // A transaction that exceeds a log entry. Its encoded request is stored in pieces, and one more
-// entry executes it as one revision. This needs kLargeTransactionsLevel.
+// entry executes it as one revision.
 //
 // In both kinds of request `revision` names the upload, and `seconds` counts the earlier pieces.
 // `step.what` is kPut if the transaction adds data. A kStage has its piece in `step.value`.

@@ -21,7 +21,6 @@
 #include "kahuna/cli/output/version.h"
 #include "kahuna/cli/server/advertise.h"
 #include "kahuna/cli/server/cores.h"
-#include "kahuna/cli/server/former_journals.h"
 #include "kahuna/cli/server/memory.h"
 #include "kahuna/client/limits.h"
 #include "kahuna/engine/memory_engine.h"
@@ -39,6 +38,7 @@
 #include "kahuna/main/process_figures.h"
 #include "kahuna/main/process_limits.h"
 #include "kahuna/main/protection.h"
+#include "kahuna/migrations/journal_room.h"
 #include "kahuna/node/node.h"
 #include "kahuna/partition/state/state_machine.h"
 #include "net/posix_volume.h"
@@ -330,7 +330,7 @@ class Server {
                            {"io", std::string(name_of(loop.backend()))},
                            {"version", std::string(cli::version_text())}});
     if (!advertised_.warning.empty()) log_.warn("address", {{"text", advertised_.warning}});
-    if (const size_t journals = cli::journals_in(options_.data); journals > 1)
+    if (const size_t journals = migrations::journals_in(options_.data); journals > 1)
       log_.info("merging-journals",
                 {{"journals", std::to_string(journals)},
                  {"text", "this start takes longer; on a full disk, a later start merges them"}});
@@ -399,6 +399,9 @@ class Server {
     };
     options.on_copy_refused = [this](std::string_view address, std::string_view text) {
       log_.warn("copy-refused", {{"address", std::string(address)}, {"text", std::string(text)}});
+    };
+    options.on_old_peer = [this](std::string_view text) {
+      log_.warn("old-peer", {{"text", std::string(text)}});
     };
     options.on_other_cluster = [this](std::string_view text) {
       log_.warn("other-cluster", {{"text", std::string(text)}});
@@ -532,7 +535,7 @@ cli::ServerOptions fitted_to_machine(cli::ServerOptions options) {
   options.loops = cli::default_loops(cli::node_limits(options.data, options.memory_bytes >> 20));
   std::error_code error;  // of a new directory, which has no journals
   const uint64_t free_bytes = std::filesystem::space(options.data, error).available;
-  options.loops = cli::journals_without_room(options.data, free_bytes).value_or(options.loops);
+  options.loops = migrations::journals_without_room(options.data, free_bytes).value_or(options.loops);
   return options;
 }
 

@@ -1,5 +1,5 @@
 // From a data directory to running replicas.
-#include "kahuna/node/cluster/journals.h"
+#include "kahuna/migrations/journals.h"
 #include "kahuna/node/cluster/once_free.h"
 #include "kahuna/node/engine_damage.h"
 #include "kahuna/node/node_impl.h"
@@ -18,9 +18,11 @@ Result<> NodeImpl::boot(Suspend s) {
     return host_.network->listen(options_.listen, [](std::unique_ptr<Stream>) {});
   }));
   RETURN_IF_ERROR(peers_.check_own_directory(s));
+  RETURN_IF_ERROR(peers_.check_releases(s, options_.journal));
   ASSIGN_OR_RETURN(only_copy_, is_only_copy(s, *host_.disk));
   RETURN_IF_ERROR(open_engine(s));
-  RETURN_IF_ERROR(open_journals(s));
+  RETURN_IF_ERROR(
+      migrations::open_journals(s, host_, options_.journal, journals(), *identity_, shards_));
   // Without TLS only a single node can have users.
   if (options_.security.tls || is_only_member()) gate_.directory.doubt();
   gate_.directory.send_changed();
@@ -41,54 +43,6 @@ Result<> NodeImpl::boot(Suspend s) {
   if (identity_->founding()) return start_groups(s);
   if (!options_.joins) peers_.bootstrap().begin_founding();
   return {};
-}
-
-Result<> NodeImpl::open_journals(Suspend s) {
-  if (identity_->journals_left()) {
-    RETURN_IF_ERROR(remove_other_journals(s, host_, options_.journal, identity_->layout()));
-    RETURN_IF_ERROR(identity_->lay_out(s, host_, identity_->layout(), false));
-  }
-  if (identity_->layout().loops != journals()) return lay_out_journals(s);
-  return shards_.open(s, identity_->layout(), had_journals());
-}
-
-// A node is founded, or let in, with its journals open.
-bool NodeImpl::had_journals() const {
-  return identity_->founding().has_value();
-}
-
-// The number of journals changes: journals.h.
-Result<> NodeImpl::lay_out_journals(Suspend s) {
-  SOMETIMES(journals_laid_out_anew);
-  const Layout before = identity_->layout(), after{journals(), identity_->boot().number};
-  if (auto copied = copy_journals(s, before, after); !copied) {
-    Error error = std::move(copied.error());
-    if (error.code == ErrorCode::kNoSpace && before.loops == loops())
-      return keep_journals(s, before);
-    error.text += "; this happened while copying the logs into one journal; they are unchanged";
-    if (error.code == ErrorCode::kNoSpace)
-      error.text += ", and need no copy with --loops " + std::to_string(before.loops);
-    return fail(std::move(error));
-  }
-  RETURN_IF_ERROR(identity_->lay_out(s, host_, after, true));
-  RETURN_IF_ERROR(remove_other_journals(s, host_, options_.journal, after));
-  return identity_->lay_out(s, host_, after, false);
-}
-
-// A node with a full disk must start, so that keys can be deleted. The next start copies again.
-Result<> NodeImpl::keep_journals(Suspend s, const Layout& layout) {
-  SOMETIMES(journals_stay_apart_on_a_full_disk);
-  shards_.home().close_journal();
-  (void)remove_other_journals(s, host_, options_.journal, layout);  // or the next start does
-  return shards_.open(s, layout, had_journals());
-}
-
-Result<> NodeImpl::copy_journals(Suspend s, const Layout& before, const Layout& after) {
-  RETURN_IF_ERROR(identity_->lay_out(s, host_, before, true));
-  ASSIGN_OR_RETURN(RecoveredGroups groups,
-                   read_journals(s, host_, options_.journal, before, had_journals()));
-  RETURN_IF_ERROR(shards_.open(s, after, false));
-  return shards_.adopt(s, after, groups);
 }
 
 Result<> NodeImpl::start_groups(Suspend s) {

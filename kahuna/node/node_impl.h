@@ -54,8 +54,7 @@ class NodeImpl final : public Node,
                   .map = map_.map(),
                   .meta = &meta_,
                   .connected = [this] { return peers_.dialers().connected(); },
-                  .members = [this] { return peers_.dialers().serving(); },
-                  .has_timeline = has_timeline()}),
+                  .members = [this] { return peers_.dialers().serving(); }}),
         peers_(gate_.native_host(), *this, options_, identity_, meta_, shards_, service_),
         oracle_(
             host_, shards_.home(), meta_, [this] { return peers_.update_wall(); },
@@ -91,10 +90,6 @@ class NodeImpl final : public Node,
 
  private:
   bool started() const { return shards_.started(); }
-
-  auto has_timeline() const -> std::function<bool()> {
-    return [peers = &peers_] { return peers->level() > kFirstSemanticLevel; };
-  }
 
   // Wiring (node_wiring.cc).
   void connect();
@@ -141,12 +136,7 @@ class NodeImpl final : public Node,
 
   // Boot (node_boot.cc).
   Result<> boot(Suspend s);
-  Result<> open_journals(Suspend s);
-  Result<> lay_out_journals(Suspend s);
-  Result<> keep_journals(Suspend s, const Layout& layout);
   size_t journals() const { return options_.has_journal_for_each_loop ? loops() : 1; }
-  Result<> copy_journals(Suspend s, const Layout& before, const Layout& after);
-  bool had_journals() const;
   Result<> start_groups(Suspend s);
   // That this boot will make.
   Duration longest_promise() const {

@@ -11,7 +11,7 @@ void NodeImpl::connect() {
   serving_.on_leaders = [this] { watches_.on_map(); };
   service_.links().possible_leaders = std::bind_front(&Reconciler::possible_leaders, &reconciler_);
   service_.links().collect_status = std::bind_front(&NodeImpl::collect_status, this);
-  add_clock_handlers(service_, oracle_, horizon_, strict_snapshots_, has_timeline());
+  add_clock_handlers(service_, oracle_, horizon_, strict_snapshots_);
 
   auto status = [this](Call&& call) {
     collect_status([done = std::move(call.done)](const NodeStatus& its) mutable {

@@ -9,8 +9,6 @@
 
 namespace kahuna::placement {
 
-inline constexpr SemanticLevel kGatheringLevel{12};  // leaders can stay together (runtime/levels.h)
-
 // All is off by default. Replication factors, drains and admin commands work under every policy.
 struct Policy {
   bool balances = false;      // replicas and leaders move for the sake of balance alone

@@ -226,7 +226,7 @@ class Replica {
   // Appends an entry if this replica leads. Returns its position, or kNotLeader, kOverloaded.
   // An urgent entry is accepted however many others wait, up to Options::log_bytes_max.
   Result<LogPosition> propose(Time now, EntryKind kind, Payload payload,
-                              SemanticLevel level = kFirstSemanticLevel, bool is_urgent = false);
+                              SemanticLevel level = kPlainEntryLevel, bool is_urgent = false);
   // Starts confirming leadership for a read that arrived now; ends in granted_ or refused_reads.
   // kNotLeader at once when it does not lead. Reads asked for before one take_ready share a round.
   // If `only` makes a quorum with the leader, the round asks no other follower. If it stays silent,

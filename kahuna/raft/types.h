@@ -20,11 +20,14 @@ enum class EntryKind : uint8_t {
   kBase = 255,
 };
 
+// The level of the entries that Raft appends itself. They raise no level of a state.
+inline constexpr SemanticLevel kPlainEntryLevel{2};
+
 struct Entry {
   Index index;
   Term term;
   EntryKind kind = EntryKind::kNoop;
-  SemanticLevel level = kFirstSemanticLevel;
+  SemanticLevel level = kPlainEntryLevel;
   Payload payload;
 };
 

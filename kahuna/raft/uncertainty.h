@@ -16,7 +16,6 @@
 // If the header of the write has survived, the replica has a faulty tail instead, which one intact
 // copy repairs. It trades that tail for uncertainty when no other voter has its first entry.
 //
-// Older programs read an uncertain vote as a refusal, and do not report the end of their log.
 #pragma once
 
 #include "kahuna/raft/configuration.h"

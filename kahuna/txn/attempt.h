@@ -167,8 +167,8 @@ class Attempt {
   // Keeps the key's time to live and its lease, or those of this attempt's earlier put.
   void put_keeping_ttl(std::string_view key, std::string_view value);
   void put_keeping_lease(std::string_view key, std::string_view value, std::optional<Duration> ttl);
-  // The key ends with that lease. A lease that has ended since the attachment is a conflict. Needs
-  // kLeasedWritesLevel, and must be the key's first write that keep_writes() keeps.
+  // The key ends with that lease. A lease that has ended since the attachment is a conflict. It
+  // must be the key's first write that keep_writes() keeps.
   void put_under_lease(std::string_view key, std::string_view value, Attachment attachment);
   // Only its expiry changes; none: it does not expire.
   void extend(std::string_view key, std::optional<Duration> ttl);

@@ -148,7 +148,7 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
       if (!whole) range.second = position(last) + std::string("\0\2", 2);
       State::Read read{scan.at, {}};
       if (state.is_single_partition()) {
-        // A partition below kIdentityLevel sends none.
+        // A node of 0.5.0 sends none for a partition without a write since an upgrade from 0.3.0.
         const bool has_identities = std::ranges::all_of(
             scan.found, [](const auto& each) { return each.second.identity != 0; });
         uint64_t sum = 0;

@@ -1,4 +1,4 @@
-// The size of a transaction. Those beyond one log entry need kLargeTransactionsLevel.
+// The size of a transaction.
 #pragma once
 
 #include <cstddef>

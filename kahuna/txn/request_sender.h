@@ -99,6 +99,5 @@ class RequestSender {
   // A random number.
   virtual uint64_t draw() { return 0; }
 };
-using Asks = RequestSender;  // the former name, for released programs
 
 }  // namespace kahuna::txn

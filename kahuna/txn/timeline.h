@@ -31,28 +31,26 @@ constexpr Timestamp timestamp_of(uint64_t millis) {
 }
 
 // TML4. The first 16 timestamps of a millisecond have wide rooms, and the other 256 narrow ones. So
-// a hot key finds many versions while timestamps are rare. Older programs leave narrow rooms only.
+// a hot key finds many versions while timestamps are rare.
 inline constexpr uint64_t kSpacing = 128, kWideSpacing = 2048;
-constexpr uint64_t room_size(Timestamp known, SemanticLevel level = kCurrentSemanticLevel) {
+constexpr uint64_t room_size(Timestamp known) {
   constexpr uint64_t kSecondHalf = 0x8000;
-  const bool is_wide = level >= kUniqueVersionsLevel && (known.value() & kSecondHalf) == 0;
-  return is_wide ? kWideSpacing : kSpacing;
+  return (known.value() & kSecondHalf) == 0 ? kWideSpacing : kSpacing;
 }
 // The highest version below all future timestamps, given an issued timestamp or a drawn version.
-constexpr Timestamp last_version_after(Timestamp known,
-                                       SemanticLevel level = kCurrentSemanticLevel) {
-  return Timestamp(known.value() | (room_size(known, level) - 1));
+constexpr Timestamp last_version_after(Timestamp known) {
+  return Timestamp(known.value() | (room_size(known) - 1));
 }
 
 // The `limit` of a request for a *closed* timestamp: every later write, in any partition, gets a
-// higher version. An older node ignores it.
+// higher version.
 inline constexpr uint32_t kClosedTimestamp = 2;
 // With this body that request asks for a *strict* one (node/clock/strict_snapshots.h). Below
 // kWriteBarrierLevel it is only closed.
 inline constexpr std::string_view kStrictTimestamp = "strict";
 // With this body it asks for the version of a time of day (node/clock/calendar.h). Its value has decimal
 // milliseconds: since 1970, or negative and before the present. The response's value has the decimal
-// version, except from an older node.
+// version.
 inline constexpr std::string_view kTimeOfDay = "time of day";
 
 // A write's version may be that much older than the write (TSP3 of node/clock/timestamps.h).

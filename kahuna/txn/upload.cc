@@ -46,16 +46,10 @@ struct Uploader : std::enable_shared_from_this<Uploader> {
     sender->ask(std::move(commit), std::move(done));
   }
   void on_error(Error error) {
-    const bool is_unsupported =
-        error.code == ErrorCode::kVersion || error.code == ErrorCode::kInvalid;
-    if (!pieces.size.is_large() || (is_unsupported && pieces.size.bytes <= 3 * kEntryBytesMax)) {
+    if (!pieces.size.is_large()) {
       commit.body = pieces.commit(nullptr);
       return sender->ask(std::move(commit), std::move(done));
     }
-    if (error.code == ErrorCode::kVersion)
-      error = {ErrorCode::kTooLarge,
-               "a transaction has at most 4096 keys and 2 MiB until the cluster has level 11; "
-               "upgrade all its nodes"};
     if (did_it_happen(error.code) == Happened::kUnknown) error.code = ErrorCode::kUnavailable;
     done(fail(std::move(error)));
   }

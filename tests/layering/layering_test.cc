@@ -14,6 +14,8 @@
 #include <string>
 #include <vector>
 
+#include "runtime/levels.h"
+
 namespace {
 
 namespace fs = std::filesystem;
@@ -104,6 +106,58 @@ TEST(Layering, EveryIncludeIsAllowed) {
   for (const std::string& what : broken) ADD_FAILURE() << what;
   EXPECT_GT(files, 30u);
   EXPECT_GT(includes, 100u);
+}
+
+// The names of runtime/old_levels.h, and levels in digits that lie below the last release's.
+std::vector<std::string> old_levels_in(const std::string& text) {
+  static const std::set<std::string> kNames = [] {
+    const std::string header = text_of(kRoot / "runtime/old_levels.h");
+    const std::regex constant(R"(SemanticLevel (k\w+))");
+    return std::set<std::string>(
+        std::sregex_token_iterator(header.begin(), header.end(), constant, 1),
+        std::sregex_token_iterator());
+  }();
+  static const std::regex kUse(
+      R"(\b(k\w+Level)\b(?![{])|old_levels\.h"|SemanticLevel ?\w*[({](\d+)[)}]|)"
+      R"([lL]evel_?(?:\(\))?\.value\(\) *[<>=!]=? *(\d+))");
+  std::vector<std::string> found;
+  std::istringstream lines(text);
+  for (std::string line; std::getline(lines, line);) {
+    if (!line.contains("evel")) continue;
+    for (std::sregex_iterator at(line.begin(), line.end(), kUse), end; at != end; ++at) {
+      const std::string digits = at->str(2) + at->str(3);
+      const bool is_old = digits.empty() ? !(*at)[1].matched || kNames.contains(at->str(1))
+                                         : std::stoull(digits) < kahuna::kOldestLiveLevel.value();
+      if (is_old) found.push_back(at->str());
+    }
+  }
+  return found;
+}
+
+TEST(Layering, TheCheckOfOldLevelsFindsNamesAndDigits) {
+  for (const char* old : {"if (level < kFenceLevel)", "#include \"runtime/old_levels.h\"",
+                          "level >= SemanticLevel(11)", "SemanticLevel kOwnLevel{8};",
+                          "view().level().value() < 9"})
+    EXPECT_EQ(old_levels_in(old).size(), 1U) << old;
+  for (const char* live : {"level < kOldestLiveLevel", "level >= kDowntimeLevel", "SemanticLevel()"})
+    EXPECT_EQ(old_levels_in(live).size(), 0U) << live;
+}
+
+TEST(Layering, OnlyApplyAndMigrationsKnowOldLevels) {
+  const std::vector<std::string> allowed = {"kahuna/partition/", "kahuna/keyspace/",
+                                            "kahuna/migrations/", "runtime/old_levels.h"};
+  for (const char* top : {"runtime", "net", "kahuna", "sim"}) {
+    for (const auto& item : fs::recursive_directory_iterator(kRoot / top)) {
+      const std::string file = fs::relative(item.path(), kRoot).string();
+      if (!file.ends_with(".h") && !file.ends_with(".cc")) continue;
+      if (std::ranges::any_of(allowed, [&](const auto& each) { return file.starts_with(each); }))
+        continue;
+      std::vector<std::string> found = old_levels_in(text_of(item.path()));
+      // Raft gives this level to its own entries, and compares nothing with it.
+      if (file == "kahuna/raft/types.h") std::erase(found, "SemanticLevel kPlainEntryLevel{2}");
+      for (const std::string& each : found) ADD_FAILURE() << file << " names an old level: " << each;
+    }
+  }
 }
 
 TEST(Layering, ReplicaPartsUseOnlyEarlierParts) {

@@ -36,7 +36,7 @@ bool SurvivingStore::Replica::has_write(const Trace& trace, const std::string& p
   return intents.contains({partition::name_of(trace.id), position});
 }
 
-Result<> SurvivingStore::replay(size_t partitions, const node::RecoveredGroups& logs,
+Result<> SurvivingStore::replay(size_t partitions, const journal::RecoveredGroups& logs,
                                 Traces& traces) {
   ASSIGN_OR_RETURN(auto stored, stored_partitions(partitions));
   // A partition must have ended its log before its left neighbour absorbs it.
@@ -69,7 +69,7 @@ Result<> SurvivingStore::save(partition::StateMachine& state) {
 }
 
 Result<> SurvivingStore::replay(const partition::Descriptor& descriptor,
-                                const node::RecoveredGroups& logs, Traces& traces) {
+                                const journal::RecoveredGroups& logs, Traces& traces) {
   ASSIGN_OR_RETURN(auto opened, partition::StateMachine::open(engine_, descriptor, limits_));
   Replica replica{std::move(opened), this};
   partition::StateMachine& state = replica.state;

@@ -7,7 +7,7 @@
 #include <set>
 
 #include "kahuna/backup/recovery/traces.h"
-#include "kahuna/node/cluster/journals.h"
+#include "kahuna/journal/journal.h"
 #include "kahuna/partition/state/state_machine.h"
 
 namespace kahuna::backup {
@@ -36,7 +36,7 @@ class SurvivingStore {
   SurvivingStore& operator=(const SurvivingStore&) = delete;
 
   // `partitions` is their number at the cluster's founding. The open transactions go to `traces`.
-  Result<> replay(size_t partitions, const node::RecoveredGroups& logs, Traces& traces);
+  Result<> replay(size_t partitions, const journal::RecoveredGroups& logs, Traces& traces);
 
   std::deque<Replica>& replicas() { return replicas_; }
   // The highest version of all replicas, which shows when the node last received a write.
@@ -47,7 +47,7 @@ class SurvivingStore {
 
  private:
   Result<std::vector<partition::Descriptor>> stored_partitions(size_t partitions);
-  Result<> replay(const partition::Descriptor& descriptor, const node::RecoveredGroups& logs,
+  Result<> replay(const partition::Descriptor& descriptor, const journal::RecoveredGroups& logs,
                   Traces& traces);
   Result<> save(partition::StateMachine& state);
 

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include "kahuna/migrations/journals.h"
 #include "schemas/body.h"
 #include "schemas/meta_generated.h"
 
@@ -33,12 +34,12 @@ Result<> Survivor::open(const std::string& directory, const std::string& scratch
   }
   if (!directory_->identity().founding())
     return fail(ErrorCode::kInvalid, "the node never belonged to a cluster");
-  node::RecoveredGroups logs;
+  journal::RecoveredGroups logs;
   const journal::Options reading{
       .on_entry = [&traces](PartitionId, const raft::Entry& entry) { traces.add(entry); }};
   RETURN_IF_ERROR(directory_->run([&](Suspend s) -> Result<> {
     ASSIGN_OR_RETURN(
-        logs, node::read_journals(s, directory_->host(), reading, directory_->identity().layout(),
+        logs, migrations::read_journals(s, directory_->host(), reading, directory_->identity().layout(),
                                   /*must_exist=*/true));
     return {};
   }));

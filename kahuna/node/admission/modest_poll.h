@@ -1,5 +1,5 @@
 // Lets a node with a bulk load learn of the modest clients of other nodes. A cluster without such
-// a load sends nothing. A member of an older release counts as having no modest client.
+// a load sends nothing.
 #pragma once
 
 #include <string_view>

@@ -26,7 +26,7 @@ struct BackupSchedule {
   uint64_t mib_per_second = 0;
   bool is_encrypted = false;
   int64_t set_ms = 0;
-  // Above 0: backups stay so long. `kept` is kAll then, so that older nodes delete nothing.
+  // Above 0: backups stay so long. `kept` is kAll then.
   uint64_t kept_seconds = 0;
   bool is_paused = false;  // by a restore, until an operator resumes it
 };
@@ -41,7 +41,7 @@ struct BackupState {
   // The last attempt, if it has failed.
   std::string error, failed_node;
   int64_t failed_ms = 0;
-  int64_t failed_set_ms = 0;  // `set_ms` of its schedule; older nodes leave 0
+  int64_t failed_set_ms = 0;  // `set_ms` of its schedule; 0 in a record from before 0.5.0
   std::string warning = {};   // of the last backup that has succeeded
 };
 

@@ -196,23 +196,6 @@ void add_other_conditions(const Health& health, ConditionList& list) {
                                .advice = "'kahuna drain " + health.name + " --undo' ends that"});
 }
 
-Health health_of_older_node(const text::Json& status) {
-  Health health{.name = status["name"].text,
-                .address = "ADDRESS",
-                .is_waiting = status["waiting"].is_true(),
-                .is_serving = status["serving"].is_true(),
-                .is_drained = status["drained"].is_true(),
-                .is_disk_full = status["disk_full"].is_true()};
-  for (const text::Json& log : status["damaged"].items)
-    ++(log["stopped"].is_true() ? health.stopped : health.repairing);
-  for (const text::Json& each : status["partitions"].items)
-    health.leaderless += each["leader"].text.empty() && !each["passing"].is_true();
-  for (const text::Json& peer : status["peers"].items)
-    if (!peer["relay"].text.empty())
-      health.relays.emplace_back(peer["name"].text, peer["relay"].text);
-  return health;
-}
-
 }  // namespace
 
 std::vector<HealthCondition> evaluate_conditions(const Health& health) {
@@ -233,10 +216,8 @@ std::vector<HealthCondition> conditions_of(const Health& health) {
 }
 
 std::vector<HealthCondition> conditions_in(const text::Json& status) {
-  const text::Json& listed = status["conditions"];
-  if (listed.kind != text::Json::Kind::kArray) return conditions_of(health_of_older_node(status));
   std::vector<HealthCondition> all;
-  for (const text::Json& each : listed.items)
+  for (const text::Json& each : status["conditions"].items)
     all.push_back({each["condition"].text, each["text"].text, each["advice"].text,
                    each["severity"].text == "problem", each["scope"].text == "cluster"});
   return all;

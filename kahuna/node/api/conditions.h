@@ -67,7 +67,7 @@ struct HealthCondition {
 std::vector<HealthCondition> evaluate_conditions(const Health& health);
 // Those that hold, the gravest first.
 std::vector<HealthCondition> conditions_of(const Health& health);
-// Of a node's status. An older version lists none, so they follow from its other fields.
+// Of a node's status.
 std::vector<HealthCondition> conditions_in(const text::Json& status);
 std::string conditions_json(const std::vector<HealthCondition>& conditions);
 

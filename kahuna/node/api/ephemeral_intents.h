@@ -6,12 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "runtime/ids.h"
-
 namespace kahuna::node {
-
-// Ephemeral writes beside other keys are intents of their transaction.
-inline constexpr SemanticLevel kEphemeralIntentsLevel{12};
 
 inline constexpr std::string_view kEphemeralNamePrefix = "__kahuna:ephemeral:";
 

@@ -52,10 +52,4 @@ using OpenFrontend = std::function<Result<std::unique_ptr<Frontend>>(Host& host,
 using OpenNativeFrontend = std::function<std::unique_ptr<NativeFrontend>(Host& host, Fibers& fibers,
                                                                          FrontendApi& service)>;
 
-// The former names, for programs that embed a node.
-using Door = NativeFrontend;
-using Front = Frontend;
-using OpenDoor = OpenNativeFrontend;
-using OpenFront = OpenFrontend;
-
 }  // namespace kahuna::node

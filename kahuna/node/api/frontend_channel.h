@@ -29,7 +29,6 @@ class FrontendChannel {
     Handler redis{.name = "redis-run",
                   .permission = partition::Permission::kAdmin,
                   .effect = Effect::kWrites,
-                  .level = kDatabasesLevel,
                   .ends_with_leader = true,
                   .serve = [this](Call&& call) {
                     if (serve_redis) return serve_redis(std::move(call));
@@ -38,7 +37,6 @@ class FrontendChannel {
     handlers.add(kRedisRunRequest, redis);
     Handler follow = redis;
     follow.name = "redis-follow";
-    follow.level = kHeldKeysLevel;
     handlers.add(kRedisFollowRequest, follow);
     redis.name = "redis-read";
     redis.effect = Effect::kControls;

@@ -67,7 +67,7 @@ struct Handler {
   Place runs_on = Place::kKeyLeader;
   Sender sender = Sender::kClient;
   Effect effect = Effect::kReads;
-  SemanticLevel level = kFirstSemanticLevel;  // a cluster of a lower level does not forward it
+  SemanticLevel level = kOldestLiveLevel;  // a cluster of a lower level does not forward it
 
   bool serves_while_starting = false;
   bool on_every_loop = false;  // kAnyNode: it runs on the request's loop, and not on the main loop

@@ -5,11 +5,9 @@
 #include <string_view>
 
 #include "kahuna/node/api/timeline_record.h"
-#include "runtime/levels.h"
+#include "runtime/ids.h"
 
 namespace kahuna::node {
-
-inline constexpr SemanticLevel kHoldOwnersLevel{12};
 
 // The value of a kHoldRequest. The node that authorizes the request sets it.
 struct HoldSender {

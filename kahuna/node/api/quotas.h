@@ -15,8 +15,8 @@
 namespace kahuna::node {
 
 inline constexpr std::string_view kQuotasSetting = "quotas";
-// The same record, from kEvictionLevel on. A write under the name above keeps the stored policies,
-// because older programs drop the fields that they do not know.
+// The same record. A write under this name also sets the policies; one under the name above keeps
+// the stored ones.
 inline constexpr std::string_view kQuotasWithPoliciesSetting = "quotas-with-policies";
 
 // The names are those of Redis' maxmemory-policy.
@@ -38,7 +38,7 @@ struct Quota {
   uint64_t used_bytes = 0, evicted_keys = 0;  // of a prefix; about a second old
   // Of a prefix. None: the operator has not set it. 0: that of the nodes.
   std::optional<uint64_t> retention_ms = {}, revisions = {};
-  // The leader of meta sets it, unless the cache is older than kPrefixRetentionLevel.
+  // The leader of meta sets it, unless a release before 0.5.0 has created the cache.
   bool has_defaults_of_a_cache = false;
 
   partition::RetentionRule retention_rule() const;

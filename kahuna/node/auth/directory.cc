@@ -195,12 +195,6 @@ void Directory::serve(Request&& request, Answered done) {
   if (action->what == access::AdminCommand::What::kAddExpiringToken &&
       service_.view().level() < kTokenExpiryLevel)
     return done({.error = level_refusal("a token that expires needs this version on all members")});
-  if (action->needs_overlap_level() && service_.view().level() < access::kOverlapLevel)
-    return done(
-        {.error = level_refusal(action->is_draft
-                                    ? "users are off: start every node with --root-password-file. "
-                                      "To add users before that, all members need this version"
-                                    : "two passwords need this version on all members")});
   if (action->what == access::AdminCommand::What::kDeleteUser)
     done = then_remove_limits(service_, action->name, request.command.operation, std::move(done));
   request.command.kind = kUsersRecordRequest;

@@ -103,8 +103,6 @@ void KeyspaceGuard::check(std::shared_ptr<Caller> caller, const Request& request
 }
 
 void KeyspaceGuard::read(Callback<void(Result<Protection>)> done) {
-  if (service_.view().is_open() && service_.view().level() < kKeyspaceLevel)
-    return done(std::make_shared<const accounts::Protection>(std::vector<keyspace::Pair>()));
   waiting_.push_back(std::move(done));
   if (!is_reading_) read_for_waiting();
 }

@@ -18,9 +18,6 @@ void remove_limits(FrontendApi& service, std::string user, const OperationId& de
                    Callback<void(Result<>)> done) {
   auto on_read = [&service, deletion, user = std::move(user),
                   done = std::move(done)](const Response& stored) mutable {
-    // An older leader knows no limits.
-    if (stored.error.code == ErrorCode::kVersion || stored.error.code == ErrorCode::kInvalid)
-      return done(Result<>());
     if (!stored.ok()) return done(fail(stored.error));
     UserLimits limits = decode_user_limits(stored.body).value_or(UserLimits());
     if (limits.erase(user) == 0) return done(Result<>());

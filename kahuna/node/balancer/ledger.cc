@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kahuna/migrations/founding_level.h"
 #include "kahuna/node/api/gathering_node.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
@@ -48,7 +49,7 @@ Result<Orders> read_orders(Meta& meta, const Founding& founding, const placement
     return Orders{
         .factor = founding.replicas,
         .next_partition = PartitionId(founding.partitions + 1),
-        .leaders = {.together = policy.gathers && founding.level >= placement::kGatheringLevel}};
+        .leaders = {.together = policy.gathers && migrations::gathers_leaders(founding.level)}};
   const auto body = Body<placing::Orders>::read(record->value);
   if (!body) return fail(ErrorCode::kDamaged, "meta's record of placement cannot be read");
   const placing::Orders& stored = **body;

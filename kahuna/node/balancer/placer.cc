@@ -266,7 +266,7 @@ void Placer::hand_over(const placement::Step& step) {
   SOMETIMES(placer_moves_a_leader);
   const std::string& name = parts_.peers.members().member(step.nodes.front())->name;
   std::string limits;
-  if (step.ephemeral_bytes_max && parts_.peers.level() >= placement::kGatheringLevel)
+  if (step.ephemeral_bytes_max)
     limits = encode_transfer_limits(
         {census_.find(step.partition)->shape.term, *step.ephemeral_bytes_max});
   send({.command = {.kind = kMoveLeaderRequest, .key = name, .body = std::move(limits)},

@@ -6,7 +6,6 @@
 
 #include "kahuna/node/balancer/placer.h"
 #include "kahuna/placement/gathering.h"
-#include "runtime/level_refusal.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -68,9 +67,6 @@ Result<bool> Placer::advance_leaders(PendingCommand& pending) {
     ledger_.write(next);
     return false;
   }
-  if (parts_.peers.level() < placement::kGatheringLevel)
-    return fail(level_refusal(
-        "leaders stay spread until all members run a version that can keep them together"));
   if (const std::set<std::string> zones = census_.zones(); !zone.empty() && !zones.contains(zone)) {
     if (awaits_reports()) return false;
     std::string known;

@@ -2,7 +2,6 @@
 
 #include "kahuna/node/balancer/placer.h"
 #include "kahuna/node/balancer/reporter.h"
-#include "runtime/level_refusal.h"
 
 namespace kahuna::node {
 namespace {
@@ -75,9 +74,6 @@ class PlacingImpl final : public Placing {
   Result<Orders> local_orders() const {
     return read_orders(parts_.meta, founding(), parts_.options.placement);
   }
-  bool is_possible() const {
-    return parts_.shards.started() && parts_.peers.level() >= kSplitMergeLevel;
-  }
 
   std::optional<Response> check_move(const Request& request, PartitionId id) {
     if (!parts_.map.map().find(id))
@@ -114,11 +110,8 @@ class PlacingImpl final : public Placing {
   }
 
   void handle(const Request& request, Callback<void(Response&&)> done) {
-    if (!is_possible())
-      return done({.error = level_refusal(
-                       "this cluster's partitions are fixed until all of its members run a "
-                       "version that can "
-                       "split and move them")});
+    if (!parts_.shards.started())
+      return done({.error = {ErrorCode::kUnavailable, "this node is starting"}});
     // A group may be on the stack.
     parts_.host.scheduler->post(alarm_.guard([this, request, done = std::move(done)]() mutable {
       is_awake_ = true;
@@ -128,7 +121,7 @@ class PlacingImpl final : public Placing {
   }
 
   void follow_meta() {
-    if (!is_possible()) return;
+    if (!parts_.shards.started()) return;
     if (!is_awake_) {
       const auto orders = local_orders();
       is_awake_ =

@@ -1,8 +1,8 @@
 // A node's part in placing partitions. It sends load reports (reporter.h), and runs the placer (placer.h) while
 // it leads meta.
 //
-// Both are idle below kSplitMergeLevel. They are also idle while the policy is off, every member holds
-// every partition, and no admin command is pending.
+// Both are idle while the policy is off, every member holds every partition, and no admin command is
+// pending.
 //
 // Lives on the main loop.
 #pragma once

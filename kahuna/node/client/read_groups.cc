@@ -26,9 +26,9 @@ Response response_in_group(const txn::KeyRead& read, const Response& group) {
 
 }  // namespace
 
-bool ReadGroups::takes(const Request& request, SemanticLevel level) {
+bool ReadGroups::takes(const Request& request) {
   if (request.kind() != partition::kind_of(partition::RequestKind::Read) || request.at >= kFresh ||
-      request.ephemeral || !request.command.value.empty() || level < partition::kKeyGroupsLevel)
+      request.ephemeral || !request.command.value.empty())
     return false;
   const auto body = Body<keys::Read>::read(request.command.body);
   return body && (*body)->revision() < 0;

@@ -27,7 +27,7 @@ class ReadGroups : public std::enable_shared_from_this<ReadGroups> {
       : router_(router), charge_(std::move(charge)) {}
 
   // Whether it reads the newest record of a key at a known time, and needs no lock.
-  static bool takes(const Request& request, SemanticLevel level);
+  static bool takes(const Request& request);
   // The groups leave after the present task of the loop.
   void add(Read read, RetryLimits limits);
 

@@ -58,7 +58,7 @@ void RouterSender::ask(txn::Request request, Callback<void(Result<txn::Reply>)> 
   const Time deadline = deadline_ + request.waits;
   Request sent = request_of(std::move(request));
   const bool takes_numbers = sent.command.kind == partition::kSequenceNext;
-  if (writes) sent.command.operation = takes_numbers || has_own_ids_ ? own_() : operation_;
+  if (writes) sent.command.operation = takes_numbers ? own_() : operation_;
   sent.command.heard = observed_;
   if (writes && is_no_wait_) sent.age = kNoWait;
   sent.ephemeral = ephemeral_;
@@ -81,7 +81,7 @@ bool RouterSender::joins_a_group(const Request& request) {
   if (std::exchange(turn_, router_.now()) != router_.now()) requests_of_turn_ = 0;
   return (++requests_of_turn_ > ReadGroups::kSingleReadsMax ||
           FAULT_POINT(first_reads_go_in_a_group)) &&
-         ReadGroups::takes(request, router_.view().level());
+         ReadGroups::takes(request);
 }
 
 }  // namespace kahuna::node

@@ -37,8 +37,6 @@ class RouterSender final : public txn::RequestSender {
   void extend_deadline(Time until) { deadline_ = std::max(deadline_, until); }
   // From now on a write that meets a lock is refused, and does not wait (request.h, kNoWait).
   void refuse_to_wait() { is_no_wait_ = true; }
-  // From now on each write is an operation of its own.
-  void use_own_ids() { has_own_ids_ = true; }
 
   std::shared_ptr<MemoryCharge> charge;  // for the responses; may be null
   RetryLimits limits;
@@ -54,7 +52,7 @@ class RouterSender final : public txn::RequestSender {
   Timestamp observed_;
   Time deadline_;
   const bool ephemeral_;
-  bool is_no_wait_ = false, has_own_ids_ = false;
+  bool is_no_wait_ = false;
   std::shared_ptr<ReadGroups> groups_;  // null: no read has joined one
   Time turn_;                           // of the last request
   size_t requests_of_turn_ = 0;

@@ -60,13 +60,8 @@ inline Respond converting_time(Service& service, const Calendar& calendar, std::
 
 // All outlive the service's last request.
 inline void add_clock_handlers(Service& service, Oracle& oracle, Horizon& horizon,
-                               StrictSnapshots& snapshots, std::function<bool()> has_timeline) {
-  auto issue = [&, calendar = std::make_shared<Calendar>(),
-                has_timeline = std::move(has_timeline)](Call&& call) {
-    if (!has_timeline())
-      return call.done({.error = {ErrorCode::kUnavailable,
-                                  "this cluster has no timeline yet: it will once all of its "
-                                  "members run a version that knows of it"}});
+                               StrictSnapshots& snapshots) {
+  auto issue = [&, calendar = std::make_shared<Calendar>()](Call&& call) {
     const partition::Command& command = call.request.command;
     if (command.body == txn::kStrictTimestamp && service.view().level() >= kWriteBarrierLevel)
       return snapshots.serve(call.request.timeout * 9 / 10, std::move(call.done));
@@ -76,9 +71,7 @@ inline void add_clock_handlers(Service& service, Oracle& oracle, Horizon& horizo
       call.done = converting_time(service, *calendar, command.value, std::move(call.done));
     if (call.request.limit == txn::kClosedTimestamp)
       call.done = closing_first(service, call.request.timeout * 9 / 10, std::move(call.done));
-    // An older member does not mark its requests.
-    const bool after_election =
-        call.request.limit == kAfterElection || service.view().level() < kQueueLevel;
+    const bool after_election = call.request.limit == kAfterElection;
     oracle.issue(service.view().marks().version, call.request.confirmation,
                  [&service, &oracle, &horizon, &calendar = *calendar, after_election,
                   done = std::move(call.done)](Result<Timestamp> issued) mutable {
@@ -94,7 +87,7 @@ inline void add_clock_handlers(Service& service, Oracle& oracle, Horizon& horizo
   };
   auto hold = [&](Call&& call) {
     if (call.request.limit != kListHolds || !call.request.argument().empty())
-      return service.write_meta(call, horizon.hold_command(call.request, service.view().level()));
+      return service.write_meta(call, horizon.hold_command(call.request));
     Result<std::string> holds = horizon.holds_json();
     call.done(holds ? Response{.answer = Answer::kDone, .body = *std::move(holds)}
                     : Response{.error = std::move(holds.error())});

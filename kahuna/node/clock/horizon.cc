@@ -129,8 +129,7 @@ Result<std::string> Horizon::holds_json() const {
   return text::Object().list("holds", std::move(rows)).take();
 }
 
-Result<partition::Command> Horizon::hold_command(const Request& request,
-                                                 SemanticLevel level) const {
+Result<partition::Command> Horizon::hold_command(const Request& request) const {
   const auto body = Body<keys::Hold>::read(request.command.body);
   const std::string& id = request.argument();
   if (!body || id.empty() || id.size() > 128)
@@ -139,12 +138,11 @@ Result<partition::Command> Horizon::hold_command(const Request& request,
   command.key = std::string(kHoldPrefix) + id;
   const HoldSender sender = HoldSender::decode(request.command.value);
   ASSIGN_OR_RETURN(const auto stored, meta_.read(command.key));
-  std::string owner = stored ? HoldRecord::decode(stored->value).owner : sender.user;
+  const std::string owner = stored ? HoldRecord::decode(stored->value).owner : sender.user;
   if (!owner.empty() && owner != sender.user && !sender.is_admin)
     return fail(ErrorCode::kDenied, "the hold " + access::shown(id) + " belongs to user " +
                                         access::shown(owner) +
                                         "; only that user or an admin can change it");
-  if (level < kHoldOwnersLevel) owner.clear();
   if ((*body)->ttl_ms() == 0) {
     command.kind = partition::CommandKind::kDelete;
     return command;

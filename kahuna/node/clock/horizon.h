@@ -58,7 +58,7 @@ class Horizon {
   // is no hold. A hold of a time below the horizon revives nothing.
   Timestamp held_from();
   // On the leader of meta: the write for a request for a hold.
-  Result<partition::Command> hold_command(const Request& request, SemanticLevel level) const;
+  Result<partition::Command> hold_command(const Request& request) const;
   // On the leader of meta: all holds, as the report of `kahuna holds`.
   Result<std::string> holds_json() const;
 

@@ -29,7 +29,7 @@ Result<Timestamp> Timestamps::next(Suspend s, Time deadline) {
 }
 
 void Timestamps::on_proposed() {
-  if (host_.clock->now() < fresh_until_ || !has_timeline_()) return;
+  if (host_.clock->now() < fresh_until_) return;
   fresh_until_ = host_.clock->now() + kTimestampFreshness;
   request([](Timestamp) {}, Time::max());
   freshness_->written_at = host_.clock->now();
@@ -52,7 +52,7 @@ void Timestamps::keep_fresh() {
 // A write does not pass those that wait.
 bool Timestamps::is_fresh() const {
   if (barrier_.delays_writes()) return false;
-  return (writes_.empty() && host_.clock->now() < freshness_->stale_at.load()) || !has_timeline_();
+  return writes_.empty() && host_.clock->now() < freshness_->stale_at.load();
 }
 
 void Timestamps::freshen(Callback<void()> done) {

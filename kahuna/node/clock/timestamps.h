@@ -46,13 +46,10 @@ class Timestamps final : public TimeSource {
   using Peers = std::function<std::vector<NodeId>()>;
 
   // All outlive it.
-  // `has_timeline`: the cluster's level has timestamps; before that, versions are watermarks.
-  Timestamps(Host& host, Service& service, Peers peers, std::function<bool()> has_timeline,
-             Duration keep_fresh)
+  Timestamps(Host& host, Service& service, Peers peers, Duration keep_fresh)
       : host_(host),
         service_(service),
         peers_(std::move(peers)),
-        has_timeline_(std::move(has_timeline)),
         keep_fresh_(keep_fresh),
         random_(host.random("timestamps")) {
     service.links().time = this;
@@ -84,7 +81,6 @@ class Timestamps final : public TimeSource {
   Host& host_;
   Service& service_;
   const Peers peers_;
-  const std::function<bool()> has_timeline_;
   const Duration keep_fresh_;
   RandomStream random_;
   struct Waiter {

@@ -58,7 +58,7 @@ struct Founding {
   ClusterId cluster;
   std::vector<FoundingMember> members;  // in the founders' listed order
   size_t partitions = 0;
-  SemanticLevel level = kFirstSemanticLevel;
+  SemanticLevel level = kOldestLiveLevel;  // never raised (kahuna/migrations/founding_level.h)
   size_t replicas = 0;  // of each partition, until the cluster is told otherwise; 0: one on every node
 };
 

@@ -6,7 +6,7 @@
 //   PRG1 a value is durable before any other node learns it. So a directory that left a boot below
 //        a known value is a copy;
 //   PRG2 an entry is true for ever, so nodes pass on the entries of others;
-//   PRG3 a missing entry proves nothing. Older programs keep none;
+//   PRG3 a missing entry proves nothing. A directory from before 0.4.0 has none;
 //   PRG4 the entries of other nodes stay while the table has room. Meta records no boot while it
 //        has no leader, so an old entry may be the only proof;
 //   PRG5 a full table forgets the earliest boots of a node. A copy from a forgotten boot has been
@@ -30,7 +30,7 @@ class BootCounters {
   struct Entry {
     NodeId node;
     uint64_t boot = 0;  // Boot::nonce
-    // It begins at Boot::number << kNumberShift. Older programs begin at 0, and only compare it.
+    // It begins at Boot::number << kNumberShift. Releases before 0.5.0 began at 0.
     uint64_t count = 0;
     uint64_t number() const { return count >> kNumberShift; }  // 0: unknown
   };

@@ -35,7 +35,7 @@ std::optional<Boot> decode_boot(std::string_view text) {
 void Registry::open(NodeId self, Boots boots, std::string founding, SemanticLevel founded,
                     SemanticLevel known) {
   founding_ = std::move(founding);
-  founded_ = std::max(founded, kFirstSemanticLevel);
+  founded_ = founded;
   own_level_ = known;
   ids_.emplace(host_, "registry");
   heard(self, std::move(boots), known);
@@ -113,23 +113,30 @@ partition::Command Registry::LevelRecord::command() const {
 
 Result<Registry::LevelRecord> Registry::level_record() const {
   ASSIGN_OR_RETURN(const std::optional<partition::Record> stored, meta_.read(kLevelKey));
-  if (!stored) return LevelRecord{.level = founded_};
-  const std::string& text = stored->value;
+  const std::string text = stored ? stored->value : "";
   const auto level_at = [&](size_t at) {
     uint64_t number = 0;
     std::from_chars(text.data() + at, text.data() + text.size(), number);
     return SemanticLevel(number);
   };
+  const SemanticLevel recorded = std::max(founded_, level_at(0));
   return LevelRecord{
-      .level = std::max(founded_, level_at(0)),
+      .level = std::max(recorded, kOldestLiveLevel),
       .released = text.contains(kReleasedWord) ? level_at(text.rfind(' ') + 1) : SemanticLevel(),
       .is_held = text.ends_with(kHeldWord),
-      .revision = stored->revision};
+      .is_raised = recorded < kOldestLiveLevel,
+      .revision = stored ? stored->revision : Revision()};
 }
 
 SemanticLevel Registry::level() const {
   const auto record = level_record();
-  return record ? record->level : founded_;
+  return record ? record->level : std::max(founded_, kOldestLiveLevel);
+}
+
+bool Registry::has_recorded_floor() const {
+  if (!ids_) return false;
+  const auto record = level_record();
+  return record && !record->is_raised;
 }
 
 void Registry::set_wants_hold(NodeId node, bool wants) {
@@ -164,6 +171,10 @@ Result<std::optional<partition::Command>> Registry::change_hold(std::string_view
 
 Result<std::optional<partition::Command>> Registry::missing_level() {
   ASSIGN_OR_RETURN(LevelRecord record, level_record());
+  if (record.is_raised) {
+    SOMETIMES(level_rises_to_the_floor);
+    return record.command();
+  }
   if (record.is_held) return std::nullopt;
   if (is_hold_wanted(record)) {
     SOMETIMES(level_is_held);

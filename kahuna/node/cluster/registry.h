@@ -6,7 +6,7 @@
 //                          written there under which members have come back
 //   __kahuna:boot/<node>   the highest boot of that node that the cluster has met: "number nonce"
 //   __kahuna:level         the semantic level of the cluster, when it is above that of the founding or was
-//                          held: "8", "8 held", or "8 released 11". Older programs read the number alone
+//                          held: "12", "12 held", or "12 released 13"
 //
 //   Y1 a recorded boot only grows;
 //   Y2 a node whose directory cannot have been through the recorded boot (identity.h,
@@ -17,6 +17,8 @@
 //      a member that cannot follow stops, and applies nothing that it does not understand.
 //   Y4 a held level does not rise. A member that wants a hold says so in the handshake that Y3 waits for,
 //      so the leader records the hold first. A release overrides such members up to the level that it names.
+//   Y5 the level is at least kOldestLiveLevel, whatever the record says. The leader raises a lower record at
+//      once, also a held one, and waits for no member (kahuna/migrations/full_stop.h).
 //
 // Every node judges by its own replica of meta, what its log holds beyond its state included: a
 // node that has just started may not know for long that a record is committed, and a record is
@@ -55,10 +57,10 @@ class Registry {
 
   // The cluster is founded, at that level: from now on its record is kept.
   void open(NodeId self, Boots boots, std::string founding,
-            SemanticLevel founded = kFirstSemanticLevel,
+            SemanticLevel founded = kOldestLiveLevel,
             SemanticLevel known = kCurrentSemanticLevel);
   // Met in a greeting, and judged. `known`: the highest level that its program knows.
-  void heard(NodeId node, Boots boots, SemanticLevel known = kFirstSemanticLevel);
+  void heard(NodeId node, Boots boots, SemanticLevel known = kOldestLiveLevel);
   // kRolledBack: Y2. kUnavailable: what is on record cannot be read, or this node has met a rival boot that is
   // not on record; ask again. `name` is for people.
   Result<> judge(NodeId node, const std::string& name, const Boots& boots) const;
@@ -73,6 +75,8 @@ class Registry {
   }
   // Of the cluster, as this node's replica has it: commands of later levels are not proposed yet.
   SemanticLevel level() const;
+  // False: the record in that replica is below the floor of Y5, or cannot be read.
+  bool has_recorded_floor() const;
   // As recorded by this node's replica; nullopt when not yet.
   Result<std::optional<Boot>> recorded(NodeId node) const;
   // Whether met() is the recorded boot, and whether it cannot have been through that one.
@@ -91,6 +95,7 @@ class Registry {
   struct LevelRecord {
     SemanticLevel level, released;
     bool is_held = false;
+    bool is_raised = false;  // `level` is the floor, and the stored one is lower
     Revision revision;
     partition::Command command() const;
   };
@@ -109,7 +114,7 @@ class Registry {
   Hooks& hooks_;
   std::string founding_;
   std::optional<OperationIds> ids_;  // none before open()
-  SemanticLevel founded_ = kFirstSemanticLevel;
+  SemanticLevel founded_ = kOldestLiveLevel;
   std::map<NodeId, Boots> heard_;
   std::map<NodeId, SemanticLevel> known_;  // by the programs that greeted last
   SemanticLevel own_level_;                // of this program

@@ -342,8 +342,7 @@ std::string EventLog::encode(const WatchQuery& query, const Found& found) {
         value = bytes(event->value.substr(0, partition::kCollectionBegin.size()));
       else if (event->what == What::kPut || event->what == What::kNoted)
         value = bytes(event->value);
-      const bool is_unusable =
-          query.marks_shared && !query.spans_databases() && found.is_shared(all.size());
+      const bool is_unusable = !query.spans_databases() && found.is_shared(all.size());
       const Timestamp version =
           is_unusable ? partition::unusable_version(event->version) : event->version;
       all.push_back(watch::CreateEvent(builder, watch::What(event->what), key, value,

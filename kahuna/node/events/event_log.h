@@ -39,7 +39,6 @@ struct WatchQuery {
   std::string key;
   bool prefix = false;
   bool wants_puts = false;    // with spans_databases()
-  bool marks_shared = false;  // shared versions become unusable (partition/format/versions.h)
   // It watches the keys of all databases, and gets deletions, expiries and noted events.
   bool spans_databases() const { return prefix && key == partition::kDatabasePrefix; }
   struct Part {

@@ -58,6 +58,16 @@ void Shard::spawn(const char* name, Callback<Result<>(Suspend)> work, Done done)
   });
 }
 
+RecoveredGroups take_groups_of(size_t loop, const Layout& layout, RecoveredGroups& groups) {
+  RecoveredGroups taken;
+  for (auto at = groups.begin(); at != groups.end();) {
+    auto next = std::next(at);
+    if (layout.loop_of(at->first) == loop) taken.insert(groups.extract(at));
+    at = next;
+  }
+  return taken;
+}
+
 void Shard::close_journal() {
   journal_.reset();
   recovered_.clear();
@@ -131,9 +141,6 @@ void Shard::set_level(SemanticLevel level) {
   if (!groups_) return;
   level_ = std::max(level_, level);
   groups_->set_level(level);
-  if (level >= kDeferredHeadersLevel) journal_->defer_headers();
-  if (level >= kPackedHeadersLevel) journal_->pack_headers();
-  packs_messages_ = level >= kPackedMessagesLevel;
 }
 
 void Shard::open_child(SplitSaved saved) {
@@ -196,6 +203,7 @@ void Shard::receive(NodeId peer, const wire::PeerBatch& batch) {
   auto is_ours = [&](uint64_t group) { return is_here(PartitionId(group)); };
   for (PackedReader packed(as_bytes(view_of(batch.packed()))); packed.next();)
     if (is_ours(packed.group().value())) groups_->receive(packed.message(peer, self_));
+  // A node of 0.5.0 sends these three lists while its replica of meta is behind.
   if (batch.messages())
     for (const auto* m : *batch.messages())
       if (is_ours(m->group())) groups_->receive(to_message(*m, peer, self_));
@@ -264,7 +272,6 @@ void Shard::send_to(NodeId peer, const Value& value) {
     outboxes_.back()->peer = peer;
     at = std::prev(outboxes_.end());
   }
-  (*at)->messages.packs_messages = packs_messages_;
   (*at)->messages.add(value);
   if ((*at)->messages.bytes() >= kFrameBytesMax) ship(**at);
 }

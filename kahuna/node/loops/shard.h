@@ -14,7 +14,7 @@
 #include "kahuna/node/api/interfaces.h"
 #include "kahuna/node/api/partitions.h"
 #include "kahuna/node/cluster/identity.h"
-#include "kahuna/node/cluster/journals.h"
+#include "kahuna/node/cluster/identity.h"
 #include "kahuna/node/loops/link_choice.h"
 #include "kahuna/node/loops/main_loop.h"
 #include "kahuna/node/loops/main_loop_outlet.h"
@@ -26,6 +26,11 @@
 #include "kahuna/partition/format/map.h"
 
 namespace kahuna::node {
+
+using journal::RecoveredGroups;
+
+// Moves out of `groups` those of one loop.
+RecoveredGroups take_groups_of(size_t loop, const Layout& layout, RecoveredGroups& groups);
 
 class Shard final : public Partitions, public Groups::Hooks {
  public:
@@ -191,8 +196,8 @@ class Shard final : public Partitions, public Groups::Hooks {
   RecoveredGroups recovered_;
   std::unique_ptr<ShardEngine> engine_;  // null on the home loop
   NodeId self_;
-  bool has_begun_ = false, packs_messages_ = false;
-  SemanticLevel level_ = kFirstSemanticLevel;
+  bool has_begun_ = false;
+  SemanticLevel level_ = kOldestLiveLevel;
   Layout layout_;
   std::unique_ptr<Groups> groups_;
   std::vector<std::unique_ptr<Outbox>> outboxes_;

@@ -126,7 +126,7 @@ void Shard::mark_due_keys(const ReadRequest& request, ReadAnswer& answer, const 
   }
   if (!answer.due_mark) return;
   SOMETIMES(snapshot_shows_a_due_key);
-  // A released client ignores the mark. This makes it validate the read, which the expiry then fails.
+  // A transaction that accepts the answer then validates the read, which the expiry fails.
   answer.uncertain = true;
   if (free.empty() || request.query.kind == partition::kListPart) return;
   (void)propose(request.partition,

@@ -164,14 +164,6 @@ void Shard::on_read(Token token, Result<> granted) {
   if (answer && may_be_due && request.query.at == kLatest &&
       expires_first(token, request, *answer, std::exchange(due, {})))
     return;
-  if (answer && request.query.shows_versions && state.level() < kUniqueVersionsLevel) {
-    const Result<Index> entry = groups_->proposer().mark_shown(request, *answer);
-    if (!entry) return finish_read(token, fail(entry.error()));
-    if (*entry) {
-      groups_->reads().repeat_after(request.partition, token, *entry);
-      return;
-    }
-  }
   if (kind.lists_names) groups_->saver().on_listed(request.partition);
   if (!answer && answer.error().code == ErrorCode::kDamaged)
     publish(StorageFailed{answer.error(), /*is_engine_damaged=*/true});

@@ -73,9 +73,7 @@ void QuotaMonitor::update() {
   if (fibers_.live() > 0 || !has_work()) return;
   fibers_.spawn("quotas", [this](Suspend s) {
     while (has_work()) {
-      const Duration pause = service_.view().is_open() && service_.view().level() >= kUsageLevel
-                                 ? measure(s)
-                                 : kMeasureInterval;
+      const Duration pause = service_.view().is_open() ? measure(s) : kMeasureInterval;
       s.sleep_until(clock_.now() + pause);
     }
     planner_ = {};
@@ -167,14 +165,13 @@ void QuotaMonitor::record(Suspend s, Revision revision, const Quotas& before, Qu
         found != evicted_keys_.end() && !quota.is_of_keyspace)
       quota.evicted_keys = std::max(quota.evicted_keys, found->second);
   const auto marks = [](const Quota& each) { return std::pair(each.is_full, each.is_behind); };
-  const bool has_figures = service_.view().level() >= kEvictionLevel;
   if (std::ranges::equal(before.all, after.all, {}, marks, marks)) {
-    if (!has_figures || clock_.now() < next_figures_ || before.all == after.all) return;
+    if (clock_.now() < next_figures_ || before.all == after.all) return;
   } else {
     SOMETIMES(quota_changes_its_mark);
   }
-  (void)settings_.replace(s, has_figures ? kQuotasWithPoliciesSetting : kQuotasSetting, revision,
-                          encode(after), clock_.now() + kMeasureTimeout);
+  (void)settings_.replace(s, kQuotasWithPoliciesSetting, revision, encode(after),
+                          clock_.now() + kMeasureTimeout);
   next_figures_ = clock_.now() + kFiguresInterval;
 }
 

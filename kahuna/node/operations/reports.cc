@@ -14,7 +14,6 @@
 #include "kahuna/text/reader.h"
 #include "kahuna/text/writer.h"
 #include "kahuna/txn/timeline.h"
-#include "runtime/level_refusal.h"
 #include "runtime/sync.h"
 
 namespace kahuna::node {
@@ -98,10 +97,8 @@ Result<std::string> sizes(Suspend s, const UsageWalk& walk, const text::Reader& 
 }
 
 Result<std::string> leases(Suspend s, const UsageWalk& walk, const text::Reader& parameters) {
-  using What = partition::UsageQuery::What;
-  partition::UsageQuery query{
-      .what = walk.service.view().level() >= kDetachLevel ? What::kLeasedKeys : What::kLeases,
-      .after = parameters.text("after")};
+  partition::UsageQuery query{.what = partition::UsageQuery::What::kLeasedKeys,
+                              .after = parameters.text("after")};
   std::vector<UsageRow> rows;
   bool has_more = true;
   while (has_more && rows.empty()) {
@@ -140,8 +137,6 @@ Result<std::string> holds(Suspend s, const UsageWalk& walk) {
   (void)walk.router.call(s, {.command = {.kind = kTimestampRequest}}, walk.deadline);
   Response listed =
       walk.router.call(s, {.command = {.kind = kHoldRequest}, .limit = kListHolds}, walk.deadline);
-  if (listed.error.code == ErrorCode::kInvalid)
-    return fail(level_refusal("the list of holds needs this version on all members"));
   if (!listed.ok()) return fail(std::move(listed.error));
   return std::move(listed.body);
 }
@@ -196,7 +191,6 @@ Reports::Reports(Host& host, Service& service, Router& router, const BackupSched
                          {.name = "reports",
                           .permission = partition::Permission::kReadAll,
                           .runs_on = Place::kAnyNode,
-                          .level = kUsageLevel,
                           .is_limited = true,
                           .is_long_poll = true,
                           .serve = [this](Call&& call) { serve(std::move(call)); }});

@@ -6,7 +6,6 @@
 #include "kahuna/node/api/quotas.h"
 #include "kahuna/node/api/security.h"
 #include "kahuna/partition/state/usage.h"
-#include "runtime/level_refusal.h"
 
 namespace kahuna::node {
 namespace {
@@ -62,24 +61,19 @@ Result<> validate_history(const Quota& quota, const Quota& old,
   return {};
 }
 
-// Older programs drop the fields of history, so a missing one keeps its value. `written` is valid.
+// A missing field of history keeps its value. `written` is valid.
 Result<std::string> with_stored_history(std::string_view written, std::string_view stored,
-                                        SemanticLevel level,
                                         const partition::RetentionRule& usual) {
   Quotas quotas = decode_quotas(written).value();
   const Quotas before = decode_quotas(stored).value_or(Quotas());
-  const bool has_level = level >= partition::kPrefixRetentionLevel;
   for (Quota& quota : quotas.all) {
     if (quota.is_of_keyspace) continue;
     const Quota* found = before.of_prefix(quota.name);
     const Quota old = found ? *found : Quota();
-    if (!has_level && (quota.retention_ms || quota.revisions))
-      return fail(level_refusal("the retention of a prefix needs this version on all members"));
     if (!quota.retention_ms) quota.retention_ms = old.retention_ms;
     if (!quota.revisions) quota.revisions = old.revisions;
     RETURN_IF_ERROR(validate_history(quota, old, usual));
-    quota.has_defaults_of_a_cache =
-        quota.evicts() && (old.evicts() ? old.has_defaults_of_a_cache : has_level);
+    quota.has_defaults_of_a_cache = quota.evicts() && (!old.evicts() || old.has_defaults_of_a_cache);
   }
   return encode(quotas);
 }
@@ -93,7 +87,6 @@ Settings::Settings(Host& host, Meta& meta, Service& service, Router& router)
                           .permission = partition::Permission::kAdmin,
                           .runs_on = Place::kMetaLeader,
                           .effect = Effect::kWrites,
-                          .level = kUsageLevel,
                           .reads_meta = true,
                           .serve = [this](Call&& call) { serve(std::move(call)); }});
 }
@@ -109,18 +102,13 @@ void Settings::serve(Call&& call) {
   partition::Command& command = call.request.command;
   if (Result<> valid = validate_setting(command.key, command.body); !valid)
     return call.done({.error = std::move(valid.error())});
-  if (service_.view().level() < kUsageLevel)
-    return call.done(
-        {.error = level_refusal("quotas and schedules need this version on all members")});
-  if (command.key == kQuotasWithPoliciesSetting && service_.view().level() < kEvictionLevel)
-    return call.done({.error = level_refusal("eviction needs this version on all members")});
   std::optional<Setting> setting = local(command.key);
   if (!setting) return call.done({.error = {ErrorCode::kUnavailable, "meta cannot be read now"}});
   if (command.key == kQuotasSetting && !command.body.empty())
     command.body = with_stored_policies(command.body, setting->value);
   if (setting_key(command.key) == setting_key(kQuotasSetting) && !command.body.empty()) {
     Result<std::string> whole =
-        with_stored_history(command.body, setting->value, service_.view().level(),
+        with_stored_history(command.body, setting->value,
                             service_.options().limits.retention->get()->usual());
     if (!whole) return call.done({.error = std::move(whole.error())});
     command.body = *std::move(whole);

@@ -4,7 +4,6 @@
 #include <map>
 
 #include "kahuna/partition/state/keyspaces.h"
-#include "runtime/level_refusal.h"
 
 namespace kahuna::node {
 namespace {
@@ -25,8 +24,6 @@ std::vector<partition::PositionRange> user_ranges(const Service& service) {
 
 Result<std::vector<UsagePage>> read_pages(Suspend s, const UsageWalk& walk, const UsageQuery& query,
                                           std::span<const partition::PositionRange> ranges) {
-  if (walk.service.view().level() < kUsageLevel)
-    return fail(level_refusal("this needs the current version on all members"));
   std::vector<Request> requests;
   for (const partition::PositionRange& range : ranges)
     requests.push_back(usage_request(query, range));

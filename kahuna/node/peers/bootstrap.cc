@@ -30,7 +30,8 @@ void Bootstrap::consider_founding() {
   if (cluster_exists_) return;
   if (context_.options.founders.front().name != context_.options.name) return;
   Founding founding;
-  founding.level = context_.options.limits.level_max;
+  founding.level =
+      std::min(context_.options.limits.level_max, context_.options.limits.founding_level);
   for (const Founder& f : context_.options.founders) {
     NodeId node = context_.self();
     Address address = members_.advertised();

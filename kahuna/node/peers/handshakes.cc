@@ -20,7 +20,7 @@ Hello PeerHandshakes::own_hello() const {
   h.wall = context_.host.clock->wall();
   h.address = to_string(advertised());
   h.roster_revision = roster().revision;
-  h.holds_level = context_.options.holds_level || parts_.copies.progress().holds_level();
+  h.holds_level = context_.options.holds_level;
   h.progress = parts_.copies.progress().published().summary(h.node).encode();
   if (!context_.is_founded()) return h;
   h.founded = true;
@@ -63,14 +63,7 @@ Result<> PeerHandshakes::validate(const Hello& hello) const {
                     "remove' the member that had it, then start this node on an empty directory "
                     "with --join");
   }
-  if (const SemanticLevel level = context_.registry.level(); founding && hello.level < level) {
-    SOMETIMES(older_program_refused);
-    return fail(ErrorCode::kVersion,
-                "node '" + hello.name +
-                    "' runs a version that is too old for this cluster: it knows level " +
-                    std::to_string(hello.level.value()) + ", and the cluster is at " +
-                    std::to_string(level.value()) + "; start it with a newer one");
-  }
+  RETURN_IF_ERROR(parts_.releases.validate(hello));
   if (!founding && context_.options.cluster && !hello.founded)
     return fail(ErrorCode::kWrongCluster, "node '" + context_.options.name +
                                               "' has --cluster-id, so it founds no new cluster");
@@ -96,6 +89,7 @@ Result<> PeerHandshakes::admit_from(const Hello& hello, const Dialer* dialer) {
   parts_.copies.revoke_exposed(hello);
   if (Result<> valid = validate(hello); !valid) {
     if (valid.error().code == ErrorCode::kRolledBack) parts_.copies.report_copy(hello);
+    if (valid.error().code == ErrorCode::kVersion) parts_.releases.report(hello, valid.error());
     return valid;
   }
   return parts_.copies.admit(hello, dialer);

@@ -9,6 +9,7 @@
 #include "kahuna/node/peers/copy_guard.h"
 #include "kahuna/node/peers/member_updates.h"
 #include "kahuna/node/peers/peer_health.h"
+#include "kahuna/node/peers/release_guard.h"
 #include "kahuna/node/transport/relays.h"
 #include "kahuna/node/transport/signs_of_life.h"
 
@@ -23,6 +24,7 @@ class PeerHandshakes final : public Arrivals::Handshakes,
     Dialers& dialers;
     AddressUpdates& addresses;
     CopyGuard& copies;
+    ReleaseGuard& releases;
     OtherClusters& other_clusters;
     Bootstrap& bootstrap;
     PeerHealth& health;

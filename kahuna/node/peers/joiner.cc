@@ -82,6 +82,8 @@ void Joiner::on_hello(ByteView payload) {
     timer_.cancel();
     return hooks_.on_join_refused(std::move(mismatch));
   }
+  if (hello->level < kOldestLiveLevel)
+    return try_another("it runs a release from before 0.5.0; upgrade its cluster first");
   hooks_.hear(hello->watermark);
   if (!hello->refused.empty()) return try_another("it refuses: " + hello->refused);
   if (!hello->cluster) return try_another("the node there is in no cluster itself, or not yet");

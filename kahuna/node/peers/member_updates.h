@@ -53,7 +53,7 @@ class MemberUpdates final : public Membership::Hooks, public Registry::Hooks {
   AddressUpdates& addresses_;
   Removals& removals_;
   const OtherClusters& other_clusters_;
-  SemanticLevel level_ = kFirstSemanticLevel;
+  SemanticLevel level_ = kOldestLiveLevel;
   Fibers probes_{*context_.host.clock, *context_.host.scheduler};
 };
 

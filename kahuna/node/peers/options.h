@@ -44,6 +44,8 @@ struct PeerOptions : ConnectionOptions {
   std::function<void(std::string_view text)> on_moved;
   // A clone or a reverted directory of a member was refused.
   std::function<void(std::string_view address, std::string_view text)> on_copy_refused;
+  // A peer was refused, since its program is too old for this cluster.
+  std::function<void(std::string_view text)> on_old_peer;
   // Another cluster claims the name of this node or of a member.
   std::function<void(std::string_view text)> on_other_cluster;
 };

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/migrations/founding_level.h"
 #include "kahuna/node/cluster/marker_file.h"
 #include "kahuna/node/cluster/roster.h"
 #include "kahuna/node/peers/hello_probe.h"
@@ -17,8 +18,6 @@ constexpr const char* kSeparateMarker = "cluster.separate";  // OTH3
 constexpr const char* kTwoClustersPage = " (docs/guides/members.md#two-clusters)";
 constexpr Duration kFounderProbeInterval = Duration::seconds(5);
 constexpr Duration kConflictShownFor = Duration::seconds(10);
-// A restore below this level may have left no record in meta.
-constexpr SemanticLevel kRestoreRecordedLevel{8};
 
 std::string id_text(ClusterId cluster) {
   return std::to_string(cluster.value());
@@ -157,7 +156,7 @@ void OtherClusters::ask_founders_later() {
 // The part of OTH2 that this node knows. Removed members stay in the list.
 Result<bool> OtherClusters::is_unconfirmed() {
   if (options_.cluster || hooks_.roster().members.size() != 1 ||
-      identity_->founding()->level < kRestoreRecordedLevel)
+      !migrations::records_restores(identity_->founding()->level))
     return false;
   if (!has_begun_ || !meta_.state()) return fail(ErrorCode::kUnavailable, "this node is starting");
   ASSIGN_OR_RETURN(const auto restored, meta_.read(partition::kRestoredKey));

@@ -12,8 +12,8 @@ Peers::Peers(Host& host, PeerHooks& hooks, const PeerOptions& options,
              const std::unique_ptr<Identity>& identity, Meta& meta, Shards& shards,
              Service& service)
     : context_{host, hooks, options, identity, shards, service, arrivals_, registry_, lifetime_},
-      handshakes_(context_, {members_, dialers_, addresses_, copies_, other_clusters_, bootstrap_,
-                             health_, updates_, signs_, relays_}),
+      handshakes_(context_, {members_, dialers_, addresses_, copies_, releases_, other_clusters_,
+                             bootstrap_, health_, updates_, signs_, relays_}),
       arrivals_(host, *this, &handshakes_, options),
       relays_(service.gate().plain_host()),
       signs_(*host.clock, *this),
@@ -29,12 +29,17 @@ Result<> Peers::check_own_directory(Suspend s) {
       s, std::bind_front(&PeerHandshakes::validate_certificate, &handshakes_));
 }
 
+Result<> Peers::check_releases(Suspend s, const journal::Options& journal) {
+  return releases_.check_members(
+      s, journal, std::bind_front(&PeerHandshakes::validate_certificate, &handshakes_));
+}
+
 Result<> Peers::open(Suspend suspend) {
   const Founding& founding = *context_.identity->founding();
-  registry_.set_wants_hold(context_.self(),
-                           context_.options.holds_level || copies_.progress().holds_level());
+  registry_.set_wants_hold(context_.self(), context_.options.holds_level);
   registry_.open(context_.self(), context_.identity->boots(), encode_founding(founding),
                  founding.level, context_.options.limits.level_max);
+  releases_.open(suspend);
   auto recorded = registry_.recorded(context_.self());
   if (recorded && *recorded)
     RETURN_IF_ERROR(context_.identity->settle_boots(suspend, context_.host, **recorded));
@@ -60,7 +65,6 @@ void Peers::on_meta_applied() {
 
 void Peers::probe_peers() {
   for (auto& dialer : dialers_.all()) dialer->probe(), dialer->requests->probe();
-  if (level() >= context_.options.limits.level_max) copies_.progress().set_holds_level(false);
   copies_.progress().on_interval();
   updates_.resend_member_list();
   health_.send_health();
@@ -115,7 +119,7 @@ Result<> Peers::forward(NodeId node, Token token, const Request& request) {
 }
 
 PeerTable Peers::table() const {
-  PeerTable table{.hello = own_hello(), .level = level()};
+  PeerTable table{.hello = own_hello()};
   table.hello.wall = {};
   table.hello.watermark = {};
   table.hello.progress.clear();

@@ -24,6 +24,8 @@ class Peers final : public Forwarder, private Arrivals::Hooks, private SignsOfLi
   // --- start-up ---
   // The port is not open yet. kRolledBack: the directory is a copy. kWrongCluster: other_clusters.h.
   Result<> check_own_directory(Suspend s);
+  // The journals are not open yet. kVersion: the cluster needs a full stop (release_guard.h).
+  Result<> check_releases(Suspend s, const journal::Options& journal);
   void listens_on(Address address) { members_.listens_on(std::move(address)); }
   // The port is open, and the replicas have not started.
   Result<> check_founders(Suspend s) { return other_clusters_.check_founders(s); }
@@ -85,6 +87,7 @@ class Peers final : public Forwarder, private Arrivals::Hooks, private SignsOfLi
   Membership membership_;
   OtherClusters other_clusters_;
   CopyGuard copies_{context_, members_, whereabouts_, dialers_};
+  ReleaseGuard releases_{context_, members_};
   Bootstrap bootstrap_{context_, {members_, whereabouts_, dialers_, addresses_, other_clusters_}};
   Dialers dialers_{context_, members_, handshakes_};
   flatbuffers::FlatBufferBuilder builder_{1024};

@@ -92,30 +92,10 @@ std::optional<Result<ReadAnswer>> EphemeralStores::execute(Group& group, ReadReq
   Ephemeral& store = *own(group).store;
   if (request.command && request.command->kind == partition::kPrepare)
     intents_alarm_.within(kIntentsInterval);
-  if (groups_.level_of(group) < kSpacingLevel) return store.serve(request);
   store.set_level(groups_.level_of(group));
   store.set_token_floor(group.state.token_floor());
-  if (groups_.level_of(group) >= kUniqueVersionsLevel) {
-    if (!draw_version(group, request)) return std::nullopt;
-    return store.serve(request);
-  }
-  ShownVersions& shown = own(group).shown;
-  const auto mark = [&](const auto& keys) {
-    for (const auto& key : keys) shown.mark(key, store.last_version());
-  };
-  const auto of_plan = request.command ? keys_shown(*request.command) : std::vector<std::string>();
-  mark(of_plan);
-  const bool script_writes = request.script && request.script->program->may_write_ephemeral;
-  if (request.command ? shown.needs_new_version(*request.command, store.last_version())
-                      : script_writes && shown.has_marks(store.last_version())) {
-    const std::optional<Timestamp> next = proposer_.version_after(group, store.last_version());
-    if (!next) return std::nullopt;
-    store.observe(*next);
-  }
-  Result<ReadAnswer> answer = store.serve(request);
-  mark(of_plan);
-  if (answer) mark(keys_shown(request, *answer, store.last_version()));
-  return answer;
+  if (!draw_version(group, request)) return std::nullopt;
+  return store.serve(request);
 }
 
 // A loop that has more than its even share evicts keys when other loops need the memory.

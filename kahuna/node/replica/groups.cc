@@ -186,10 +186,6 @@ void Groups::watch(uint64_t id, WatchQuery query, EventLog::Done done) {
     if (const Group* group = groups_.find(partition);
         group && group->replica.role() != raft::Role::kLeader)
       part.is_led &= !group->install && !disk_policy_.health().is_stalled;
-  query.marks_shared = std::ranges::any_of(query.parts, [this](const auto& part) {
-    const Group* group = groups_.find(part.first);
-    return (group ? groups_.level_of(*group) : groups_.level()) >= kUniqueVersionsLevel;
-  });
   events_.watch(id, std::move(query), std::move(done));
 }
 

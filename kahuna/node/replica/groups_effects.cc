@@ -52,8 +52,8 @@ void Groups::on_applied(Group& group, const raft::Entry& entry, const partition:
   if (group.leadership) proposer_.complete(group, entry, reply);
   if (ReplicaHasher::is_request(entry))
     hasher_.on_applied(group, entry);
-  else if (entry.kind == raft::EntryKind::kNoop && entry.level >= kSplitMergeLevel)
-    saver_.save_first(group);  // such an entry announces a split (SplitMerge::begin)
+  else if (SplitMerge::is_announcement(entry))
+    saver_.save_first(group);
   splits_.on_applied(group, before.generation, before.is_frozen);
   publish_applied(group, entry);
 }

@@ -183,9 +183,7 @@ void LeaderTransfer::prepare_hand_over(Group& group) {
     if (auto close = close_window_();
         close && !proposer_.propose(group, *std::move(close), groups_.next_own_token()))
       SOMETIMES(hand_over_leaves_the_window_open);
-  if (group.state.level() > kFirstSemanticLevel &&
-      group.leadership->deadlines->expiry.has_deadlines())
-    proposer_.stamp(group);
+  if (group.leadership->deadlines->expiry.has_deadlines()) proposer_.stamp(group);
   const Index last = group.replica.status().last.index;
   if (groups_.is_retired() && last > before) last_entries_.emplace_back(&group, last);
 }

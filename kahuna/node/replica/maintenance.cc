@@ -211,7 +211,7 @@ Time Maintenance::next_stamp_at(Group& group) {
 
 Time Maintenance::next_stamp_for_deadlines(Group& group) {
   const auto deadline = own(group).expiry.first_live_deadline();
-  if (!deadline || group.state.level() <= kFirstSemanticLevel) return Time::max();
+  if (!deadline) return Time::max();
   const uint64_t now = groups_.log_time(group).value();
   const uint64_t last = group.leadership->proposals->last_stamp.value();
   const uint64_t left = deadline->value() - std::min(last, deadline->value());

@@ -64,10 +64,8 @@ void MemoryPolicy::review() {
   size_cache(with_intents, percent);
   is_near_limit_ = percent >= kPausingPercent / 2 && log > options_.flush_bytes / 2;
 
-  // No entry frees replies at an earlier level.
-  if (groups_.level() >= kKeptRepliesLevel)
-    pressure_ = static_cast<uint8_t>(
-        std::min<size_t>(replies * kPressures / reply_bytes_max(), kFullPressure));
+  pressure_ = static_cast<uint8_t>(
+      std::min<size_t>(replies * kPressures / reply_bytes_max(), kFullPressure));
   if (host_.clock->now() >= peer_pressure_until_) peer_pressure_ = 0;
   const uint8_t highest = std::max(pressure_, peer_pressure_);
   if (highest >= kFreeingPressure || percent >= kShrunkPercent ||

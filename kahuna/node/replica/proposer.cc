@@ -80,7 +80,7 @@ Result<Index> Proposer::append(Group& group, partition::Command& command, Token 
   if (!group.leads()) return fail(ErrorCode::kNotLeader, "this node does not lead the partition");
   Proposals& its = own(group);
   const SemanticLevel level = groups_.level_of(group);
-  if (level > kFirstSemanticLevel) CHECK(its.has_timestamp);  // G7
+  CHECK(its.has_timestamp);  // G7
   if (its.reported_clocks != clocks_number_)
     RETURN_IF_ERROR(report_clocks(group, is_urgent(group, command)));
   observe({.version = command.heard});
@@ -183,7 +183,6 @@ void Proposer::request_timestamp(Group& group) {
 
 bool Proposer::has_timestamp(Group& group) {
   if (own(group).has_timestamp) return true;
-  if (groups_.level_of(group) <= kFirstSemanticLevel) return true;  // versions are stamps
   if (group.id != kMetaPartition) {
     if (own(group).timestamp_request == 0) request_timestamp(group);
     return false;

@@ -23,7 +23,7 @@ class Proposer {
     virtual Result<> admit(Group& group, const partition::Command& command) = 0;
     // The log has refused a command that had waited for the timestamp of the term.
     virtual void on_held_refused(Group& group, partition::CommandKind kind, const Error& error) = 0;
-    // version_after() or unique_version() has failed for the group, and may succeed now.
+    // unique_version() has failed for the group, and may succeed now.
     virtual void on_new_versions(Group& group) = 0;
   };
 
@@ -86,14 +86,10 @@ class Proposer {
   // True: a barrier stands, and a write of any keys must wait.
   bool waits_for_readers(Group& group);
 
-  // Marks the versions that the answer shows (ordering/shown_versions.h). Unless the result is 0, the
-  // read is repeated once that entry is applied.
-  Result<Index> mark_shown(const ReadRequest& request, const ReadAnswer& answer);
   // The highest timestamp or version that this loop knows.
   Timestamp observed() const;
-  // A version above `last`. None: the group's waiting writes are tried again after a new timestamp.
-  std::optional<Timestamp> version_after(Group& group, Timestamp last);
-  // As version_after(), from kUniqueVersionsLevel on. After a short wait the version is a shared one.
+  // A version above `last`, which is a shared one after a short wait. None: the group's waiting
+  // writes are tried again after a new timestamp.
   std::optional<Timestamp> unique_version(Group& group, const UniqueVersions& versions,
                                           const UniqueVersions::Keys& keys, Timestamp last);
   // Query::open_version of a store whose newest version is `last`.
@@ -105,8 +101,7 @@ class Proposer {
   Result<> report_clocks(Group& group, bool is_urgent);
   Result<Index> append_at(Timestamp version, const UniqueVersions::Keys& keys, Group& group,
                           partition::Command& command, Token token);
-  bool has_unique_versions(const Group& group) const;
-  Result<> propose_unique(Group& group, partition::Command& command, Token token);
+  static bool has_unique_versions(const Group& group);
   void request_versions();
   void await_versions(Group& group);
   static Proposals& own(Group& group) { return group.leadership->proposals.own_; }

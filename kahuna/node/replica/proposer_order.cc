@@ -16,7 +16,6 @@ namespace kahuna::node {
 
 bool Proposer::is_uncertain(PartitionId id, const partition::Answer& answer, Timestamp at) {
   Group& group = *groups_.find(id);
-  if (groups_.level_of(group) < kConfirmLevel) return false;
   if (!group.leadership) return true;
   if (own(group).certain.is_certain(std::max(answer.version, answer.page.drawn), at)) return false;
   SOMETIMES(read_is_uncertain);
@@ -35,9 +34,7 @@ void Proposer::note_versions(Group& group, bool has_new_range) {
 }
 
 void Proposer::certify_soon(Group& group) {
-  if (own(group).is_uncertified || group.id == kMetaPartition ||
-      groups_.level_of(group) < kConfirmLevel)
-    return;
+  if (own(group).is_uncertified || group.id == kMetaPartition) return;
   own(group).is_uncertified = true;
   uncertified_.push_back(&group);
   if (uncertified_.size() == 1 && certifying_.empty()) request_certification();
@@ -64,14 +61,6 @@ void Proposer::certify(Timestamp issued) {
 }
 
 Result<> Proposer::prepare_snapshot(Group& group, Timestamp at, const partition::Query* query) {
-  if (group.state.level() <= kFirstSemanticLevel) {
-    // A later leader must find the level in the log. Otherwise it could write below this snapshot.
-    SOMETIMES(snapshot_brings_the_level);
-    (void)propose(group, {.kind = partition::kExpire, .body = partition::expiry_of({})},
-                  groups_.next_own_token());
-    return fail(ErrorCode::kUnavailable,
-                "the partition has not written anything since the upgrade; try again in a moment");
-  }
   observe({.version = at});
   // With a limit, the request is about the barrier of a strict snapshot.
   if (!query || query->kind != partition::kTxnBarrier || query->limit != 0) return {};

@@ -1,4 +1,4 @@
-// The leader's part in conditions on a version: ordering/unique_versions.h and shown_versions.h.
+// The leader's part in conditions on a version: ordering/unique_versions.h.
 #include <algorithm>
 #include <utility>
 
@@ -15,9 +15,8 @@ Timestamp Proposer::observed() const {
 }
 
 // Meta's writes record the timeline, so they cannot wait for it.
-bool Proposer::has_unique_versions(const Group& group) const {
-  return group.leads() && group.id != kMetaPartition &&
-         groups_.level_of(group) >= kUniqueVersionsLevel;
+bool Proposer::has_unique_versions(const Group& group) {
+  return group.leads() && group.id != kMetaPartition;
 }
 
 void Proposer::request_versions() {
@@ -53,8 +52,7 @@ std::optional<Timestamp> Proposer::unique_version(Group& group, const UniqueVers
 
 Timestamp Proposer::open_version(PartitionId id, Timestamp last) {
   Group& group = *groups_.find(id);
-  if (!partition::is_shared_version(last) || groups_.level_of(group) < kUniqueVersionsLevel)
-    return {};
+  if (!partition::is_shared_version(last)) return {};
   if (observed() < partition::next_block(last))
     request_versions();
   else if (group.leads() && group.applied() >= own(group).last_shared)
@@ -83,8 +81,14 @@ Result<Index> Proposer::propose_now(Group& group, partition::Command& command, T
   return append_at(version, keys, group, command, token);
 }
 
-Result<> Proposer::propose_unique(Group& group, partition::Command& command, Token token) {
+Result<> Proposer::propose_versioned(Group& group, partition::Command&& command, Token token) {
+  // A hand-over or a split relies on the leader's own commands being in the log.
+  if (!has_unique_versions(group) || partition::properties_of(command.kind).is_inner) {
+    RETURN_IF_ERROR(propose_now(group, command, token));
+    return {};
+  }
   Proposals& its = own(group);
+  its.drawn = std::max(its.drawn, group.state.last_version());
   observe({.version = command.heard});
   const UniqueVersions::Keys keys = UniqueVersions::keys_of(command);
   // A write does not pass those that wait.
@@ -92,64 +96,6 @@ Result<> Proposer::propose_unique(Group& group, partition::Command& command, Tok
       its.unversioned.empty() ? unique_version(group, its.versions, keys, its.drawn) : std::nullopt;
   if (!version) return hold(its.unversioned, command, token);
   RETURN_IF_ERROR(append_at(*version, keys, group, command, token));
-  return {};
-}
-
-Result<Index> Proposer::mark_shown(const ReadRequest& request, const ReadAnswer& answer) {
-  Group& group = *groups_.find(request.partition);
-  const Timestamp last = group.state.last_version();
-  const bool leads = group.leads();
-  // No write is under way, and the next one draws a higher version.
-  if (leads && own(group).writes.empty() && group.applied() >= own(group).last_writes.anywhere() &&
-      high_water_.version > last)
-    return Index();
-  const std::vector<std::string> keys = keys_shown(request, answer, last);
-  if (keys.empty() || groups_.level_of(group) < kSpacingLevel) return Index();
-  if (!leads) return fail(ErrorCode::kNotLeader, "leadership was lost before the read had ended");
-  Index needed;
-  for (const std::string& key : keys)
-    needed = std::max(needed, own(group).shown.mark(key, last, own(group).last_writes.of(key)));
-  if (needed <= group.applied()) return Index();
-  SOMETIMES(read_waits_for_the_writes_of_its_version);
-  if (answer.record) return needed;
-  return std::max(needed, own(group).shown.mark_all(group.replica.status().last.index));
-}
-
-std::optional<Timestamp> Proposer::version_after(Group& group, Timestamp last) {
-  const Timestamp known = std::max(observed(), last);
-  const Timestamp next(std::max(known.value(), last.value() + 1) | 1U);
-  const Timestamp limit = txn::last_version_after(known, groups_.level_of(group));
-  const bool is_left = next <= limit && (known > last || !FAULT_POINT(no_version_is_left));
-  const bool few_are_left = !is_left || limit.value() - next.value() < txn::kSpacing / 2;
-  if (few_are_left) request_versions();
-  if (is_left) return next;
-  await_versions(group);
-  return std::nullopt;
-}
-
-Result<> Proposer::propose_versioned(Group& group, partition::Command&& command, Token token) {
-  // A hand-over or a split relies on the leader's own commands being in the log.
-  if (!group.leads() || groups_.level_of(group) < kSpacingLevel ||
-      partition::properties_of(command.kind).is_inner) {
-    RETURN_IF_ERROR(propose_now(group, command, token));
-    return {};
-  }
-  own(group).drawn = std::max(own(group).drawn, group.state.last_version());
-  if (has_unique_versions(group)) return propose_unique(group, command, token);
-  // A plan may read a key and then write it, and its reply has the version of that write.
-  const std::vector<std::string> shown = keys_shown(command);
-  const auto mark = [&] {
-    for (const std::string& key : shown)
-      own(group).shown.mark(key, own(group).drawn, own(group).last_writes.of(key));
-  };
-  mark();
-  if (own(group).shown.needs_new_version(command, own(group).drawn, group.applied())) {
-    const std::optional<Timestamp> next = version_after(group, own(group).drawn);
-    if (!next) return hold(own(group).unversioned, command, token);
-    observe({.version = *next});
-  }
-  RETURN_IF_ERROR(propose_now(group, command, token));
-  mark();
   return {};
 }
 

@@ -217,10 +217,6 @@ void ReadIndex::enqueue(Group& group, Token token) {
 
 Result<> ReadIndex::begin_snapshot(Group& group, Token token, Timestamp at,
                                    const partition::Query* query) {
-  if (groups_.level_of(group) <= kFirstSemanticLevel)
-    return fail(ErrorCode::kVersion,
-                "this cluster keeps no earlier versions yet: it will once all of its members run a "
-                "version that does");
   if (!horizon_)
     return fail(
         ErrorCode::kUnavailable,

@@ -11,7 +11,7 @@ Result<Index> ReplicaHasher::request(PartitionId id) {
   ASSIGN_OR_RETURN(const raft::LogPosition position,
                    group->replica.propose(clock_.now(), raft::EntryKind::kNoop,
                                           Payload(std::string(partition::kStateHashVersion)),
-                                          partition::kStateHashLevel));
+                                          kOldestLiveLevel));
   groups_.touch(*group);
   return position.index;
 }

@@ -62,7 +62,7 @@ Result<> SplitMerge::begin(Group& group, const partition::Command& command, Toke
   // The child needs a majority, so its first answer would wait for the followers' engines.
   SOMETIMES(split_is_announced);
   const auto announce = [this, &group] {
-    (void)group.replica.propose(host_.clock->now(), raft::EntryKind::kNoop, {}, kSplitMergeLevel);
+    (void)group.replica.propose(host_.clock->now(), raft::EntryKind::kNoop, {}, kOldestLiveLevel);
     groups_.touch(group);
   };
   announce();

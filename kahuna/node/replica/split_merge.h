@@ -37,6 +37,11 @@ class SplitMerge {
         ephemeral_(ephemeral),
         maintenance_(maintenance) {}
 
+  // An empty entry announces a split, so that the followers save their states early. Its level tells it from those
+  // that Raft appends itself.
+  static bool is_announcement(const raft::Entry& entry) {
+    return entry.kind == raft::EntryKind::kNoop && entry.level != raft::kPlainEntryLevel;
+  }
   // On the leader. `command` is a split, a freeze or an absorb.
   Result<> begin(Group& group, const partition::Command& command, Token token);
   void end(Group& group, Result<> proposed);

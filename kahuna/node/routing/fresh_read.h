@@ -9,8 +9,8 @@ namespace kahuna::node {
 
 // Whether it is a read of a snapshot with a txn::Queue. The handler of such reads can move any
 // snapshot, since it validates the transaction's earlier reads.
-inline bool can_queue(const Request& read, SemanticLevel level) {
-  return read.at != kLatest && !read.command.value.empty() && level >= kQueueLevel &&
+inline bool can_queue(const Request& read) {
+  return read.at != kLatest && !read.command.value.empty() &&
          read.kind() == partition::kind_of(partition::RequestKind::Read);
 }
 

@@ -2,7 +2,7 @@
 // it, as behind a load balancer.
 //
 // The request's value is the member's advertised address. The response repeats it as its body, so
-// the client can recognize an older node, which answers for itself.
+// the client knows for which member the answer is.
 #pragma once
 
 #include <functional>

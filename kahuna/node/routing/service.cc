@@ -98,7 +98,7 @@ void Service::ask(Request& request, Origin&& origin) {
   // Snapshots are at even numbers, between the versions of writes. Rounding up lets a read at a
   // write's odd version see that write.
   if (request.at != kLatest) {
-    if (partition::is_unusable_version(request.at) && view_.level() >= kUniqueVersionsLevel)
+    if (partition::is_unusable_version(request.at))
       return refuse(origin, partition::refuse_unusable(request.at).error());
     request.at = Timestamp(request.at.value() + request.at.value() % 2);
   }
@@ -258,12 +258,11 @@ void Service::note_answer(PartitionId partition, NodeId asked, const Response& r
 // --- time ---
 
 bool Service::has_unseen_timestamp(const Request& request) const {
-  // Versions of before there was a timeline are watermarks, which credible() has validated.
+  // Versions that 0.1.0 has written are watermarks, which credible() has validated.
   const Timestamp known = std::max(high_water_.version(), kTimelineBegins);
   const Timestamp heard = request.command.heard;
   const bool writes_above =
-      heard > known && handlers_.writes(request.kind()) &&
-      (heard > txn::last_version_after(known, view_.level()) || view_.level() < kSpacingLevel);
+      heard > txn::last_version_after(known) && handlers_.writes(request.kind());
   return writes_above || (request.at < kFresh && request.at > known);
 }
 
@@ -431,12 +430,11 @@ void Service::serve(Request& request, PartitionId id, Origin&& origin) {
 
   if (!writes) {
     if (request.at == kFresh ||
-        (needs_new_timestamp(request, options_.limits.retention.get(), *host_.clock) &&
-         view_.level() >= kBodiesLevel))
+        needs_new_timestamp(request, options_.limits.retention.get(), *host_.clock))
       return read_at_new_time(request, id, std::move(origin));
     const Token token = add(request, id, std::move(origin));
     if (request.at != kLatest) pending_.find(token)->at = request.at;
-    if (can_queue(request, view_.level()))
+    if (can_queue(request))
       pending_.find(token)->queued_read = std::make_unique<Request>(request);
     ReadRequest read{.partition = id,
                      .query = {.kind = command.kind,
@@ -485,7 +483,7 @@ void Service::read_at_new_time(Request& request, PartitionId id, Origin origin) 
     const bool is_fresh_read = request.at == kFresh;
     if (is_fresh_read) request.at = now;
     Pending waiting = pending_.take(token);
-    if (is_fresh_read && !can_queue(request, view_.level()))
+    if (is_fresh_read && !can_queue(request))
       waiting.origin.asker = fresh_read(*this, *host_.clock, request, until, waiting.origin.asker);
     route(request, std::move(waiting.origin));
     consider_idle();

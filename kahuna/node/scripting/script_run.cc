@@ -57,12 +57,11 @@ Result<ScriptEffects> evaluate_script(Suspend s, const ScriptRunner& runner, con
   script::Memory memory(runner.memory.bytes_max(), &runner.memory);
   script::Workspace workspace(store, memory, call.settings.snapshot_ms);
   script::Machine machine(call.program, call.parameters, workspace, memory);
-  const bool may_extend = call.may_extend && runner.level >= kLargeTransactionsLevel;
-  if (may_extend) store.stop_when_large(&workspace);
+  if (call.may_extend) store.stop_when_large(&workspace);
   Result<Outcome> ended = machine.run();
   store.stop_when_large(nullptr);
   if (store.has_stopped()) return needs_more_time(txn::time_for(2 * txn::kKeysMax, txn::kBytesMax));
-  if (may_extend && ended && FAULT_POINT(script_needs_more_time))
+  if (call.may_extend && ended && FAULT_POINT(script_needs_more_time))
     return needs_more_time(Duration::seconds(1));
   if (!ended) return fail(std::move(ended.error()));
   std::vector<Write> writes;
@@ -92,11 +91,10 @@ Result<ScriptEffects> evaluate_script(Suspend s, const ScriptRunner& runner, con
   return ScriptEffects{*std::move(ended), std::move(writes)};
 }
 
-void put_write(txn::Attempt& attempt, const Write& write, SemanticLevel level) {
+static void put_write(txn::Attempt& attempt, const Write& write) {
   const std::optional<Duration> ttl =
       write.ttl_ms > 0 ? std::optional(Duration::millis(write.ttl_ms)) : std::nullopt;
-  if (write.keeps_lease && level >= kKeptFieldsLevel)
-    return attempt.put_keeping_lease(write.key, write.value, ttl);
+  if (write.keeps_lease) return attempt.put_keeping_lease(write.key, write.value, ttl);
   switch (write.what) {
     case Write::What::kPut: attempt.put(write.key, write.value, ttl); break;
     case Write::What::kReplace: attempt.replace(write.key, write.value); break;
@@ -105,22 +103,19 @@ void put_write(txn::Attempt& attempt, const Write& write, SemanticLevel level) {
   }
 }
 
-std::vector<Write> put_writes(Suspend s, const ScriptRunner& runner, ScriptAttempts attempts,
-                              std::vector<Write> writes) {
+void put_writes(Suspend s, const ScriptRunner& runner, ScriptAttempts attempts,
+                std::vector<Write> writes) {
   constexpr size_t kWriteBytes = 256;
   Pacer pacer(s);
-  std::vector<Write> others;
   // The workspace has returned its charge.
   for (const Write& write : writes)
     runner.memory.take(kWriteBytes + write.key.size() + write.value.size());
   for (Write& write : writes) {
     pacer.spend(Duration::nanos(500 + (std::ssize(write.value) / 4)));
-    if (txn::Attempt* attempt = attempts.of(write.ephemeral))
-      put_write(*attempt, std::exchange(write, {}), runner.level);
-    else
-      others.push_back(std::move(write));
+    txn::Attempt* const attempt = attempts.of(write.ephemeral);
+    CHECK(attempt != nullptr);
+    put_write(*attempt, std::exchange(write, {}));
   }
-  return others;
 }
 
 Response failed_script(const ScriptRunner& runner, const ScriptCall& call, Error error) {

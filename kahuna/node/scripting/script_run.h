@@ -30,7 +30,6 @@ struct ScriptRunner {
   script::Memory& memory;
   std::function<Timestamp()> observed;
   Time deadline;
-  SemanticLevel level;                // the cluster's
   size_t noted_commit_bytes_max = 0;  // transactions/runner/note_room.h
 };
 
@@ -45,11 +44,9 @@ ScriptStore::World store_of(const ScriptRunner& runner, const ScriptCall& call,
                             ScriptAttempts attempts);
 Result<ScriptEffects> evaluate_script(Suspend s, const ScriptRunner& runner, const ScriptCall& call,
                                       ScriptStore& store);
-void put_write(txn::Attempt& attempt, const script::Workspace::Write& write, SemanticLevel level);
-// Moves the writes into the attempts, and returns those whose kind has none.
-std::vector<script::Workspace::Write> put_writes(Suspend s, const ScriptRunner& runner,
-                                                 ScriptAttempts attempts,
-                                                 std::vector<script::Workspace::Write> writes);
+// Moves the writes into the attempts.
+void put_writes(Suspend s, const ScriptRunner& runner, ScriptAttempts attempts,
+                std::vector<script::Workspace::Write> writes);
 // The response of a script that has failed with that error, and has had no effect in this run.
 Response failed_script(const ScriptRunner& runner, const ScriptCall& call, Error error);
 

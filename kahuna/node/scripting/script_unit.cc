@@ -2,18 +2,11 @@
 #include <algorithm>
 #include <optional>
 
-#include "kahuna/node/api/ephemeral_intents.h"
-#include "kahuna/node/scripting/script_behind.h"
-#include "kahuna/node/scripting/script_direct.h"
 #include "kahuna/node/scripting/scripts.h"
 #include "kahuna/node/scripting/turn/script_answer.h"
 #include "kahuna/node/transactions/runner/runner.h"
-#include "kahuna/node/transactions/txn_messages.h"
 #include "runtime/probe.h"
 #include "runtime/sync.h"
-#include "schemas/body.h"
-#include "schemas/tables.h"
-#include "schemas/txn_generated.h"
 
 namespace kahuna::node {
 
@@ -40,8 +33,6 @@ class Scripts::Unit final : public TxnUnit {
 
   Result<AttemptEnd> attempt(Batch& batch) override {
     if (is_locked_out_) return end_locked_out(batch);
-    ASSIGN_OR_RETURN(const bool has_run, replay_run_of_earlier_level(batch));
-    if (has_run) return AttemptEnd::kDone;
     const bool is_shared = batch.is_shared();
     const txn::TransactionOptions options = options_for(batch);
     ASSIGN_OR_RETURN(txn::Attempt * attempt, batch.begin(options));
@@ -76,7 +67,6 @@ class Scripts::Unit final : public TxnUnit {
     }
     ASSIGN_OR_RETURN(const auto committed, batch.commit(std::move(how)));
     if (!committed) return AttemptEnd::kConflict;
-    put_behind(batch.s, context.runner, behind_, end_.outcome);
     for (Unit* unit : units)
       unit->finish(script_answer(ran_of(unit->end_), committed->version), unit->is_recorded_);
     return AttemptEnd::kDone;
@@ -106,26 +96,6 @@ class Scripts::Unit final : public TxnUnit {
   }
 
  private:
-  // Below kEphemeralIntentsLevel an ephemeral store kept the outcome of a script that writes only
-  // ephemeral keys. The level may have risen since the first run.
-  Result<bool> replay_run_of_earlier_level(Batch& batch) {
-    if (!job_->request.again || job_->program->may_write || !has_two_attempts() ||
-        receipt.client == 0 || batch.conflicts() > 0)
-      return false;
-    const txn::Id id = txn_id_of(receipt);
-    Request show =
-        txn_request(partition::kTxnShow, receipt, job_->anchor,
-                    make_body([&](auto& builder) { return txn::CreateShow(builder, &id); }));
-    show.ephemeral = true;
-    Response response = scripts_.world_.router.call(batch.s, std::move(show), deadline);
-    if (!response.ok()) return kahuna::fail(std::move(response.error));
-    const auto shown = Body<txn::Shown>::read(response.body);
-    if (!shown || partition::Verdict{(*shown)->verdict()} != partition::Verdict::kCommitted)
-      return false;
-    replay(batch.s, {Timestamp((*shown)->commit()), true, text_of((*shown)->note())});
-    return true;
-  }
-
   // A retry stores this outcome, so that it finds an earlier run, and stops one that is under way.
   Result<AttemptEnd> end_locked_out(Batch& batch) {
     const bool records = job_->request.again && receipt.client != 0;
@@ -143,7 +113,7 @@ class Scripts::Unit final : public TxnUnit {
 
   // Another attempt reads and writes its ephemeral keys.
   bool has_two_attempts() const {
-    return !job_->ephemeral.empty() && !is_ephemeral && job_->level >= kEphemeralIntentsLevel;
+    return !job_->ephemeral.empty() && !is_ephemeral;
   }
 
   txn::TransactionOptions options_for(const Batch& batch) const {
@@ -220,7 +190,7 @@ class Scripts::Unit final : public TxnUnit {
     if (keys)
       for (const script::Workspace::Write& write : effects.writes)
         store.apply(write, keys->at(write.key));
-    behind_ = put_writes(batch.s, runner, attempts, std::move(effects.writes));
+    put_writes(batch.s, runner, attempts, std::move(effects.writes));
     if (keys) attempts.persistent->keep_writes();
     return {};
   }
@@ -239,16 +209,7 @@ class Scripts::Unit final : public TxnUnit {
   // Of the last attempt.
   ScriptEnd end_;
   bool is_recorded_ = false;
-  std::vector<script::Workspace::Write> behind_;  // below level 12
 };
-
-bool Scripts::is_unit(const Job& job) {
-  const script::Program& program = *job.program;
-  if (job.level >= kEphemeralIntentsLevel) return !is_plain(program);
-  return program.may_write && !program.is_single && !job.settings.locks &&
-         job.settings.snapshot_ms == 0 && job.request.command.operation.client != 0 &&
-         job.level >= kQueueLevel;
-}
 
 // Its keys can be read before it runs, and it waits for nothing else.
 bool Scripts::may_share(const Job& job) {

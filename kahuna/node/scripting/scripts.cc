@@ -3,9 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/node/api/ephemeral_intents.h"
 #include "kahuna/node/auth/rights.h"
-#include "kahuna/node/scripting/script_behind.h"
 #include "kahuna/node/scripting/script_direct.h"
 #include "kahuna/node/scripting/turn/script_answer.h"
 #include "kahuna/node/scripting/turn/script_turn.h"
@@ -14,7 +12,6 @@
 #include "kahuna/node/transactions/write_locks.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/indexes/transactions.h"
-#include "kahuna/txn/lost_result.h"
 #include "runtime/await_until.h"
 #include "runtime/digest.h"
 #include "runtime/probe.h"
@@ -167,11 +164,10 @@ void Scripts::begin(Request&& request, const std::string& hash, Program program,
       done(std::move(response));
     };
   if ((*body)->only_compiles()) return done(script_answer(text_reply(*program, hash)));
-  // A client from before kKeptRepliesLevel would take a lost result for an empty one.
+  // Such a client would take a lost result for an empty one.
   if (!(*body)->reports_loss())
-    done = [done = std::move(done)](Response&& response) mutable {
-      done(has_lost_result(response) ? refused(txn::lost_result()) : std::move(response));
-    };
+    return done(refused({ErrorCode::kVersion,
+                         "this client is from before 0.5.0; upgrade it to run scripts"}));
   auto job = std::make_shared<Job>(Job{.request = std::move(request),
                                        .done = std::move(done),
                                        .program = std::move(program),
@@ -196,7 +192,7 @@ void Scripts::begin(Request&& request, const std::string& hash, Program program,
   job->request_deadline = Deadline(world_.host.clock->now(), job->request.timeout);
   job->level = world_.service.view().level();
   job->no_wait = (*body)->no_wait();
-  job->is_unit = is_unit(*job);
+  job->is_unit = !is_plain(*job->program);
 
   const std::optional<PartitionId> target = sole_partition_of(*job);
   const NodeId leader = target ? world_.service.leader_of(*target) : NodeId();
@@ -268,7 +264,7 @@ Result<> Scripts::locate_keys(Job& job) const {
 
 bool Scripts::Job::is_ephemeral() const {
   return !program->computes_keys && !program->has_prefix && durable.empty() &&
-         ephemeral.size() == 1 && (has_one_bucket || level < kEphemeralIntentsLevel);
+         ephemeral.size() == 1 && has_one_bucket;
 }
 
 bool Scripts::Job::is_in_one_partition() const {
@@ -361,7 +357,7 @@ void Scripts::commit(const Shared& job, partition::Answer plan, Timestamp now) {
   }
   Request request;
   request.command = {.kind = partition::kCommit,
-                     .operation = job->is_unit ? new_id() : job->request.command.operation,
+                     .operation = new_id(),
                      .heard = std::max(job->request.command.heard, now),
                      .key = job->anchor,
                      .body = std::move(plan.body)};
@@ -370,12 +366,11 @@ void Scripts::commit(const Shared& job, partition::Answer plan, Timestamp now) {
   world_.router.send(
       std::move(request), job->deadline,
       [this, job, is_remembered, ran = std::move(plan.reply->body)](Response&& result) mutable {
-        if (job->is_unit && !result.is_locked() &&
+        if (!result.is_locked() &&
             (result.answer == Answer::kNotSet || result.error.code == ErrorCode::kTooOld)) {
           job->may_have_run = partition::conflict_in(result.body).empty();
           return run_in_fiber(job);
         }
-        result.replayed &= !job->is_unit;
         if (!result.ok()) return job->done(refused(std::move(result.error)));
         // The lock has kept the commit from finding an earlier run.
         if (job->request.again && result.is_locked())
@@ -383,11 +378,8 @@ void Scripts::commit(const Shared& job, partition::Answer plan, Timestamp now) {
         if (result.answer != Answer::kDone) {
           SOMETIMES(script_is_overtaken);
           ran = ran_of(conflict_end(job->request.age));
-        } else if (result.replayed && is_remembered) {
-          SOMETIMES(script_finds_its_first_run);
-          ran = std::move(result.body);
         }
-        Response response = script_answer(std::move(ran), result.version, result.replayed);
+        Response response = script_answer(std::move(ran), result.version);
         response.provisional = !is_remembered || result.is_locked();
         job->done(std::move(response));
       });
@@ -445,7 +437,8 @@ void Scripts::run_in_fiber(const Shared& job) {
   ++running_;
   if (job->is_unit) return run_as_unit(job);
   world_.fibers.spawn("script", [this, job](Suspend s) {
-    Response response = run_without_runner(s, *job);
+    const Context context(*this, *job);
+    Response response = run_plain(s, context.runner, context.call);
     if (response.error.reason == Reason::kEphemeralKeysApart) response = split_meanwhile();
     --running_;
     job->done(std::move(response));
@@ -473,7 +466,6 @@ Scripts::Context::Context(Scripts& scripts, const Job& job)
              .memory = memory,
              .observed = [&scripts] { return scripts.world_.service.view().marks().version; },
              .deadline = job.deadline,
-             .level = scripts.world_.service.view().level(),
              .noted_commit_bytes_max = noted_commit_bytes_max(scripts.world_.service)},
       call{.program = *job.program,
            .parameters = job.parameters,
@@ -484,8 +476,7 @@ Scripts::Context::Context(Scripts& scripts, const Job& job)
            .may_extend = job.may_extend} {
   if (job.no_wait) {
     durable.refuse_to_wait();
-    // Ephemeral writes that follow a commit must not be refused.
-    if (job.is_ephemeral()) ephemeral.refuse_to_wait();
+    ephemeral.refuse_to_wait();
   }
   memory.charge = MemoryCharge(
       make_counted<MemoryAccount>(scripts.world_.service.budget(), MemoryAccount::Kind::kSignedIn));
@@ -502,20 +493,6 @@ Result<> Scripts::take_snapshot(Suspend s, const Job& job, ScriptCall& call) {
     return {};
   ASSIGN_OR_RETURN(call.at, world_.timestamps.next(s, job.deadline));
   return {};
-}
-
-Response Scripts::run_without_runner(Suspend s, const Job& job) {
-  Context context(*this, job);
-  if (is_plain(*job.program)) return run_plain(s, context.runner, context.call);
-  if (auto taken = take_snapshot(s, job, context.call); !taken) return refused(taken.error());
-  const auto request_time = [&](Callback<void(Timestamp)> done) {
-    world_.timestamps.request(std::move(done), job.deadline);
-  };
-  return run_script(s, context.runner, context.call,
-                    {.in_one_partition = job.is_in_one_partition(),
-                     .is_ephemeral = job.is_ephemeral(),
-                     .age = job.request.age,
-                     .request_time = request_time});
 }
 
 }  // namespace kahuna::node

@@ -105,7 +105,6 @@ class Scripts {
 
   // script_unit.cc
   class Unit;
-  static bool is_unit(const Job& job);
   static bool may_share(const Job& job);
   void run_as_unit(const Shared& job);
 
@@ -122,7 +121,6 @@ class Scripts {
   void plan_in_one_turn(const Shared& job, PartitionId target);
   void commit(const Shared& job, partition::Answer plan, Timestamp now);
   void run_in_fiber(const Shared& job);
-  Response run_without_runner(Suspend s, const Job& job);
   // Listings and the other reads share one snapshot.
   Result<> take_snapshot(Suspend s, const Job& job, ScriptCall& call);
   OperationId new_id() { return {client_, ++sequence_, world_.service.view().watermark()}; }

@@ -38,10 +38,8 @@ ReplicaComparison::Report ReplicaComparison::run(Suspend s) {
   for (auto [id, nodes] : led) {
     const size_t replicas = nodes.size();
     std::erase_if(nodes, [&](NodeId node) { return late.contains(node); });
-    const bool is_possible =
-        nodes.size() > 1 && service_.view().level() >= partition::kStateHashLevel;
     const Result<Index> index =
-        is_possible ? request_hash(s, id) : fail(ErrorCode::kUnavailable, "");
+        nodes.size() > 1 ? request_hash(s, id) : fail(ErrorCode::kUnavailable, "");
     Hashes hashes = index ? collect(s, id, *index, nodes) : Hashes();
     if (const auto waiting = hashes.extract(std::string(kNotApplied)))
       for (const NodeId node : waiting.mapped())

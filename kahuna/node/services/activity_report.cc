@@ -154,7 +154,6 @@ void serve_activity(Host& host, Service& service, const LockQueues& locks) {
                                             .permission = partition::Permission::kAdmin,
                                             .runs_on = Place::kAnyNode,
                                             .sender = Sender::kNode,
-                                            .level = kUsageLevel,
                                             .on_every_loop = true,
                                             .serve = serve});
 }

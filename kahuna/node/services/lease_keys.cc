@@ -129,7 +129,6 @@ Result<Response> LeaseKeys::show(Suspend s, const Request& request) {
 // --- sweeps ---
 
 void LeaseKeys::begin_sweep(const std::string& lease, std::shared_ptr<Call> waiter) {
-  if (!waiter && service_.view().level() < kDetachLevel) return;
   const auto [found, is_new] = sweeps_.try_emplace(lease);
   if (waiter) found->second.late.push_back(std::move(waiter));
   if (!is_new) return;

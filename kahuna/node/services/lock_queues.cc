@@ -40,7 +40,6 @@ LockQueues::LockQueues(Host& host, Service& service) : host_(host), service_(ser
                {.ends_with_leader = true, .check = check, .accepts = waits, .serve = serve});
   handlers.add(kWithdrawRequest, {.permission = partition::Permission::kAdmin,
                                   .sender = Sender::kNode,
-                                  .level = kWithdrawLevel,
                                   .serve = serve_withdrawal});
   handlers.add(partition::kLockShow,
                {.before_read = [this](partition::Query& query, bool ephemeral) {

@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "kahuna/node/services/lock_queues.h"
-#include "runtime/levels.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/locks_generated.h"
@@ -32,12 +31,11 @@ void LockQueues::serve_handovers() {
   };
   service_.handlers().add(kPlacesRequest, {.permission = partition::Permission::kAdmin,
                                            .sender = Sender::kNode,
-                                           .level = kLockPlacesLevel,
                                            .serve = serve});
 }
 
 void LockQueues::send_places(const std::string& lock, Queue& queue) {
-  if (service_.view().level() < kLockPlacesLevel || std::exchange(queue.is_sent, true)) return;
+  if (std::exchange(queue.is_sent, true)) return;
   struct Place {
     std::string_view owner;
     bool returns;

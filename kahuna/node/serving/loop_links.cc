@@ -42,7 +42,7 @@ Dialer* LoopLinks::link_to(NodeId node, bool for_requests) {
   if (const auto found = links_.find({node, for_requests}); found != links_.end())
     return found->second->up() ? found->second.get() : nullptr;
   const PeerTable::Member* member = table_->find(node);
-  if (!member || !member->direct || table_->level < kLoopLinksLevel) return nullptr;
+  if (!member || !member->direct) return nullptr;
   Host& host = service_.gate().native_host();
   if (links_.size() >= options_.loop_links_max / (host.loops->count() - 1)) return nullptr;
   auto link = std::make_unique<Dialer>(

@@ -1,6 +1,6 @@
 // The connections of one of the other loops to the peers: two to each, as those of the main loop (dialer.h).
 //
-// They only save the way through the main loop. It takes what they cannot send: to older peers, through relays, and
+// They only save the way through the main loop. It takes what they cannot send: through relays, and
 // while they connect. So they need no part in founding, membership or the search for an address.
 //
 //   LNK1 a link is dialed at its first use, and only while the main loop has a direct connection to the peer;

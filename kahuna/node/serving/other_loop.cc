@@ -23,8 +23,7 @@ OtherLoop::OtherLoop(Host& host, const ServingOptions& options,
                 .map = map_,
                 .meta = nullptr,
                 .connected = [this] { return links_.connected(); },
-                .members = [this] { return links_.table().serving(); },
-                .has_timeline = [this] { return links_.table().level > kFirstSemanticLevel; }}),
+                .members = [this] { return links_.table().serving(); }}),
       links_(connections, serving_.service, shard.main_loop()),
       arrivals_(host, *this, nullptr, connections) {
   Service& service = serving_.service;

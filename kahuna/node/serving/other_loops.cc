@@ -112,7 +112,7 @@ void OtherLoops::send_routes() {
 void OtherLoops::send_peers() {
   peers_are_due_ = false;
   auto table = std::make_shared<const PeerTable>(peers_.table());
-  if (sent_peers_ && sent_peers_->level == table->level && sent_peers_->members == table->members &&
+  if (sent_peers_ && sent_peers_->members == table->members &&
       encode_hello(sent_peers_->hello) == encode_hello(table->hello))
     return;
   sent_peers_ = table;

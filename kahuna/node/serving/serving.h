@@ -36,7 +36,6 @@ class Serving {
     Meta* meta;  // null on all loops but the main loop
     std::function<std::vector<NodeId>()> connected;
     std::function<std::vector<NodeId>()> members;  // as Service::members()
-    std::function<bool()> has_timeline;
   };
   using OpenWork = std::vector<std::pair<std::string_view, size_t>>;
 

@@ -7,7 +7,6 @@
 #include "kahuna/node/transactions/write_locks.h"
 #include "kahuna/partition/format/prefix_ranges.h"
 #include "kahuna/txn/timeline.h"
-#include "runtime/level_refusal.h"
 #include "runtime/probe.h"
 #include "runtime/sync.h"
 #include "runtime/timer.h"
@@ -76,7 +75,7 @@ class AutomaticLocks::Claiming {
         ephemeral_(ephemeral),
         has_no_writes_(claims.has_no_writes()),
         is_turn_(claims.is_turn()),
-        may_renew_(!has_no_writes_ && !is_turn_ && owner.service_.view().level() >= kRenewalsLevel),
+        may_renew_(!has_no_writes_ && !is_turn_),
         deadline_(deadline) {
     std::map<std::string_view, Part> parts;  // by the partition's start
     std::set<std::string_view> exclusive;
@@ -216,9 +215,6 @@ class AutomaticLocks::Claiming {
 
 Result<Response> AutomaticLocks::claim(Suspend s, Call& call, Time deadline) {
   const Request& request = call.request;
-  if (service_.view().level() < kQueueLevel)
-    return fail(
-        level_refusal("this cluster takes no automatic locks until all members run this version"));
   ASSIGN_OR_RETURN(const auto claims, claims_in(request));
   if (claims->is_turn()) return fail(ErrorCode::kInvalid, "only a node claims a turn");
   if (claims->releases() && !claims->claims()) {  // a large transaction has ended

@@ -81,13 +81,10 @@ void AutomaticLocks::await_ephemeral_writes(Suspend s, std::string key, Time dea
 Result<Timestamp> AutomaticLocks::snapshot_with(Suspend s, Timestamp version, Timestamp at,
                                                 Time deadline) {
   if (version <= at) return at;
-  const SemanticLevel level = service_.view().level();
   // A snapshot inside a block of versions could lack the writes of another hot key (HTH1).
-  const Timestamp even = level >= kUniqueVersionsLevel
-                             ? partition::next_block(version.prev())
-                             : Timestamp(version.value() + (version.value() % 2));
+  const Timestamp even = partition::next_block(version.prev());
   // A number beyond the room may still be issued to a commit that has no intents yet.
-  if (even > txn::last_version_after(version, level)) return timestamps_.next(s, deadline);
+  if (even > txn::last_version_after(version)) return timestamps_.next(s, deadline);
   service_.hear(HighWaterMarks{.version = even});
   return even;
 }

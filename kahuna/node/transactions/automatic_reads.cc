@@ -29,7 +29,7 @@ uint64_t reader_of(const Request& read) {
 
 }  // namespace
 
-// A client from before kQueueLevel cannot queue, and would always lose to those that do. It gets
+// A client of kahuna.v1 need not queue, and would always lose to those that do. It gets
 // locks from its first retry on, while its back-off is still short.
 bool AutomaticLocks::is_starving(const Request& request) const {
   if (request.age <= kNoWait || request.at == kLatest || request.own ||
@@ -41,7 +41,7 @@ bool AutomaticLocks::is_starving(const Request& request) const {
 }
 
 bool AutomaticLocks::queues(const Request& request) const {
-  if (!locks_.has_contended_keys() || service_.view().level() < kQueueLevel) return false;
+  if (!locks_.has_contended_keys()) return false;
   if (request.command.value.empty()) return is_starving(request);
   return locks_.is_contended(
       lock_position(partition::position_of(request.command.key), request.ephemeral));
@@ -158,7 +158,7 @@ Result<Response> AutomaticLocks::read_in_turn(Suspend s, Call& call, Time deadli
       for (size_t i = 0; keys && i < keys->size(); ++i) wanted.ranges.push_back({(*keys)[i]});
       is_granted = lock(s, partition, std::move(wanted)).end == TxnLocks::End::kGranted;
       if (is_granted) await_ephemeral_writes(s, request.command.key, until);
-    } else if (keys && service_.view().level() >= kRenewalsLevel) {
+    } else if (keys) {
       is_granted = claim_turn(s, *turn, until);
     } else {
       is_granted = lock(s, partition, std::move(wanted)).end == TxnLocks::End::kGranted;

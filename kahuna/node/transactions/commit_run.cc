@@ -59,11 +59,10 @@ CommitRun::CommitRun(Suspend fiber, const CommitWorld& world, const Request& req
       id_(id),
       deadline_(Deadline(now(), request.timeout).end_of_wait()),
       age_(body.age() != 0 ? Timestamp(body.age()) : world.locks.new_age()),
-      has_prepare_times_(world.service.view().level() >= partition::kPrepareTimesLevel),
       ephemeral_(world.messages, world.map, request, body) {}
 
 Response CommitRun::run(CommitKeys& keys) {
-  Result<> begun = ephemeral_.validate(world_.service.view().level());
+  Result<> begun = ephemeral_.validate();
   if (begun) begun = keys.begin();
   if (!begun) {
     keys.end(std::nullopt, /*has_failed=*/true);
@@ -130,15 +129,9 @@ Result<Timestamp> CommitRun::date_writes() {
   return began_;
 }
 
-bool CommitRun::needs_dates(Writes writes) const {
-  return ephemeral_.writes() ||
-         (!has_prepare_times_ &&
-          std::ranges::any_of(writes, [](const txn::Write* write) { return is_blind(*write); }));
-}
-
 Request CommitRun::prepare_request(Writes writes, const Record* record, bool is_piece) const {
   const partition::Command& command = request_.command;
-  const bool takes_time = has_prepare_times_ && !began_;
+  const bool takes_time = !began_;
   std::string body = make_body([&](auto& builder) {
     std::vector<flatbuffers::Offset<txn::Write>> list;
     list.reserve(writes.size());

@@ -86,8 +86,8 @@ class CommitRun {
   // Takes a timestamp for the blind writes. A partition then refuses a Prepare that arrives again
   // after its resolution.
   Result<Timestamp> date_writes();
-  // Ephemeral writes need that, and all blind ones below kPrepareTimesLevel.
-  bool needs_dates(Writes writes) const;
+  // Ephemeral writes need that.
+  bool needs_dates() const { return ephemeral_.writes(); }
   // The ephemeral Prepares are under way between these two calls.
   void send_ephemeral_prepares() { ephemeral_.send_prepares({id_, age_, began_, deadline_}); }
   Result<bool> await_ephemeral_prepares() { return ephemeral_.await_prepares(s, refusal_); }
@@ -112,7 +112,6 @@ class CommitRun {
   const OperationId id_;
   const Time deadline_;
   const Timestamp age_;
-  const bool has_prepare_times_;
   EphemeralCommit ephemeral_;
   bool has_outcome_ = false;
   Timestamp began_;          // of date_writes(); 0: it has needed none

@@ -138,8 +138,7 @@ void Coordinator::recover(std::string_view left) {
 
 void Coordinator::resolve_abandoned(Suspend s, const TxnRef& txn) {
   const Time until = host_.clock->now() + kRecoveryTimeout;
-  const bool lists_intents = service_.view().level() >= kLargeTransactionsLevel;
-  if (lists_intents && messages_.coordinator_state(s, txn, until) == kProgressing) return;
+  if (messages_.coordinator_state(s, txn, until) == kProgressing) return;
   const auto shown = messages_.show(s, txn, until);
   if (!shown) return;
   TxnOutcome outcome = *shown;
@@ -155,7 +154,7 @@ void Coordinator::resolve_abandoned(Suspend s, const TxnRef& txn) {
   const bool is_record = txn.key.empty();
   partition::PositionRange range = is_record ? shown->extent : partition::PositionRange();
   std::vector<std::string> keys = is_record ? shown->keys : std::vector<std::string>();
-  if (!is_record && lists_intents && !intent_key(txn.key).ephemeral)
+  if (!is_record && !intent_key(txn.key).ephemeral)
     range.start = range.end = partition::position_of(txn.key);
   else if (!is_record)
     keys.push_back(txn.key);

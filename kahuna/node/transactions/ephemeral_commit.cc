@@ -20,16 +20,13 @@ EphemeralCommit::EphemeralCommit(TxnMessages& messages, const partition::Map& ma
       request_(request),
       transaction_(transaction),
       unprepared_(all(transaction.ephemeral_writes())) {
-  if (!validate(kEphemeralIntentsLevel)) return;
+  if (!validate()) return;
   for (const txn::Write* write : unprepared_)
     names_.push_back(ephemeral_name(view_of(write->key())));
 }
 
-Result<> EphemeralCommit::validate(SemanticLevel level) const {
+Result<> EphemeralCommit::validate() const {
   if (!transaction_.ephemeral_reads() && !transaction_.ephemeral_writes()) return {};
-  if (level < kEphemeralIntentsLevel)
-    return fail(ErrorCode::kUnavailable,
-                "this node has not learned yet that the cluster has level 12; try again");
   const auto reads = all(transaction_.ephemeral_reads());
   const auto writes = all(transaction_.ephemeral_writes());
   // The items of a body may share their bytes.

@@ -37,8 +37,7 @@ class EphemeralCommit {
   EphemeralCommit(TxnMessages& messages, const partition::Map& map, const Request& request,
                   const txn::Transaction& transaction);
 
-  // `level` is the cluster's.
-  Result<> validate(SemanticLevel level) const;
+  Result<> validate() const;
   bool writes() const { return !names_.empty(); }
   // Of its written keys (../api/ephemeral_intents.h).
   const std::vector<std::string>& names() const { return names_; }

@@ -35,7 +35,7 @@ SmallCommit::SmallCommit(CommitRun& run, IntentResolver& resolver)
 Result<> SmallCommit::begin() {
   const txn::Transaction* whole = &run_.body();
   RETURN_IF_ERROR(expire_unread_keys(run_.s, run_.world().messages, {&whole, 1}, run_.deadline()));
-  if (run_.needs_dates(writes_)) RETURN_IF_ERROR(run_.date_writes());
+  if (run_.needs_dates()) RETURN_IF_ERROR(run_.date_writes());
   return {};
 }
 

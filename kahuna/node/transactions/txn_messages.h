@@ -19,7 +19,7 @@ struct Id;  // schemas/txn.fbs
 namespace kahuna::node {
 
 // As the limit of a `txn-show`: the anchor's leader responds with kOrphaned if another node or an earlier boot has
-// begun the transaction, and with kProgressing while it sends the pieces of a large one. Older releases ignore it.
+// begun the transaction, and with kProgressing while it sends the pieces of a large one.
 inline constexpr uint32_t kShowOrphan = 1;
 inline constexpr std::string_view kOrphaned = "orphaned", kProgressing = "progressing";
 

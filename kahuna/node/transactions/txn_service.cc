@@ -74,7 +74,7 @@ TxnService::TxnService(Host& host, Fibers& fibers, Service& service, Router& rou
                       if (Uploads::has_pieces(call.request))
                         return uploads_.commit(std::move(call));
                       if (!is_plan(call.request)) return coordinator_.commit(std::move(call));
-                      run_plan(runner_, service.view().level(), host.clock->now(), std::move(call));
+                      run_plan(runner_, host.clock->now(), std::move(call));
                     }});
   handlers.add(partition::kTxnRead,
                {.check = check,

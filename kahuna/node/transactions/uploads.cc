@@ -70,8 +70,6 @@ Result<> Uploads::charge(Open& open, size_t writes, size_t bytes, size_t anchor_
 }
 
 Result<std::optional<uint64_t>> Uploads::stage(Request piece) {
-  if (service_.view().level() < kLargeTransactionsLevel)
-    return fail(ErrorCode::kVersion, "some members do not know this request yet");
   piece.command.kind = partition::kCommit;
   piece.command.operation = {.client = 1, .sequence = 1};
   RETURN_IF_ERROR(validate_write(piece.command, value_bytes_max_));

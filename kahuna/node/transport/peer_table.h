@@ -36,7 +36,6 @@ struct PeerTable {
   }
 
   Hello hello;  // this node's, without the time and the watermark
-  SemanticLevel level = kFirstSemanticLevel;
   std::vector<Member> members;
 };
 

@@ -191,7 +191,7 @@ Result<SnapshotPart> SnapshotStreams::next_part(Stream& stream) {
     if (from == horizon && stream.last_row == horizon) continue;
     if (from == horizon) {
       // The receiver may still let snapshots be read that this engine has dropped versions of. Before
-      // there is a timeline nobody reads any, and members may be older than this row.
+      // there is a timeline nobody reads any.
       if (stream.horizon > kTimelineBegins) {
         rows.put(horizon, partition::make_number_value(stream.horizon.value()));
         stream.last_row = horizon;

@@ -72,7 +72,7 @@ Result<Hello> decode_hello(ByteView bytes) {
     return fail(ErrorCode::kDamaged, "the handshake names too many boots");
   if (w->boots())
     for (const wire::Boot* boot : *w->boots()) h.boots.push_back({boot->number(), boot->nonce()});
-  if (h.boots.empty()) h.boots.push_back({w->boot(), w->boot_nonce()});
+  if (h.boots.empty()) h.boots.emplace_back();  // of a client
   h.level = SemanticLevel(w->level());
   h.watermark = Watermark(w->watermark());
   h.wall = decode_wall(w->wall_us());
@@ -93,32 +93,7 @@ Result<Hello> decode_hello(ByteView bytes) {
 }
 
 void PeerBatchBuilder::add(const raft::Message& m) {
-  if (packs_messages) return packed_.add(m);
-  if (m.kind == raft::MessageKind::kHeartbeat || m.kind == raft::MessageKind::kHeartbeatReply) {
-    auto& list = m.kind == raft::MessageKind::kHeartbeat ? heartbeats_ : replies_;
-    list.emplace_back(m.group.value(), m.term.value(), m.commit.value(), m.trim.value(), m.round,
-                      m.match.index.value(), m.match.term.value(), m.from.incarnation,
-                      m.to.incarnation,
-                      (m.rejected ? kRejected : 0) | (m.unanswered ? kUnanswered : 0) |
-                          (m.needs_snapshot ? kNeedsSnapshot : 0) | (m.quiesce ? kQuiesce : 0) |
-                          static_cast<uint64_t>(std::min<int64_t>(m.promise.micros(), UINT32_MAX))
-                              << kPromiseShift);
-    return;
-  }
-  std::vector<flatbuffers::Offset<wire::Entry>> entries;
-  entries.reserve(m.entries.size());
-  for (const raft::Entry& e : m.entries) {
-    auto payload = builder_.CreateVector(reinterpret_cast<const uint8_t*>(e.payload.view().data()),
-                                         e.payload.size());
-    entries.push_back(wire::CreateEntry(builder_, e.index.value(), e.term.value(),
-                                        static_cast<uint8_t>(e.kind), e.level.value(), payload));
-  }
-  flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<wire::Entry>>> list;
-  if (!entries.empty()) list = builder_.CreateVector(entries);
-  messages_.push_back(wire::CreateRaftMessage(
-      builder_, static_cast<uint8_t>(m.kind), m.group.value(), m.from.incarnation, m.to.incarnation,
-      m.term.value(), m.prev.index.value(), m.prev.term.value(), m.commit.value(), m.trim.value(),
-      m.match.index.value(), m.match.term.value(), m.rejected, list, m.needs_snapshot, m.transfer));
+  packed_.add(m);
 }
 
 void PeerBatchBuilder::add(const SnapshotPart& p) {
@@ -168,7 +143,7 @@ void PeerBatchBuilder::set_moved(std::vector<RosterMember> members) {
 }
 
 bool PeerBatchBuilder::empty() const {
-  return packed_.bytes().empty() && messages_.empty() && heartbeats_.empty() && replies_.empty() && parts_.empty() &&
+  return packed_.bytes().empty() && parts_.empty() &&
          part_replies_.empty() && founding_.empty() && !founding_accepted_ && roster_.empty() &&
          roster_revision_ == Revision() && !leaving_ && gone_.empty() && moved_.empty() &&
          wall_us_ == 0 && progress.empty();
@@ -176,12 +151,7 @@ bool PeerBatchBuilder::empty() const {
 
 ByteView PeerBatchBuilder::finish(NodeId from, NodeId to, HighWaterMarks heard) {
   auto& b = builder_;
-  flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<wire::RaftMessage>>> messages;
-  flatbuffers::Offset<flatbuffers::Vector<const wire::Heartbeat*>> heartbeats, replies;
   flatbuffers::Offset<flatbuffers::Vector<uint8_t>> founding;
-  if (!messages_.empty()) messages = b.CreateVector(messages_);
-  if (!heartbeats_.empty()) heartbeats = b.CreateVectorOfStructs(heartbeats_);
-  if (!replies_.empty()) replies = b.CreateVectorOfStructs(replies_);
   flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<wire::SnapshotPart>>> parts;
   flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<wire::SnapshotReply>>> part_replies;
   if (!parts_.empty()) parts = b.CreateVector(parts_);
@@ -215,14 +185,12 @@ ByteView PeerBatchBuilder::finish(NodeId from, NodeId to, HighWaterMarks heard) 
   const auto counters = bytes_in(b, progress);
   progress.clear();
   b.Finish(wire::CreatePeerBatch(
-      b, from.value(), to.value(), heard.stamp.value(), messages, heartbeats, replies, founding,
+      b, from.value(), to.value(), heard.stamp.value(), /*messages=*/0, /*heartbeats=*/0,
+      /*heartbeat_replies=*/0, founding,
       founding_accepted_, parts, part_replies, roster, leaving_, gone, roster_revision_.value(),
       moved, heard.version.value(), gone_spans, packed, disk_rank, std::exchange(wall_us_, 0),
       counters, std::exchange(is_unready, false)));
   packed_.clear();
-  messages_.clear();
-  heartbeats_.clear();
-  replies_.clear();
   parts_.clear();
   part_replies_.clear();
   founding_.clear();
@@ -238,9 +206,6 @@ ByteView PeerBatchBuilder::finish(NodeId from, NodeId to, HighWaterMarks heard) 
 void PeerBatchBuilder::clear() {
   clear_builder(builder_);
   packed_.clear();
-  messages_.clear();
-  heartbeats_.clear();
-  replies_.clear();
   parts_.clear();
   part_replies_.clear();
   founding_.clear();

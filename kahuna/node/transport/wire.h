@@ -82,7 +82,6 @@ class PeerBatchBuilder {
   ByteView finish(NodeId from, NodeId to, HighWaterMarks heard);
   void clear();
 
-  bool packs_messages = false;  // from kPackedMessagesLevel on
   uint8_t disk_rank = 0;        // of the sender's DiskHealth
   bool is_unready = false;      // beside set_wall()
   std::string progress;         // encoded BootCounters, for the next batch alone
@@ -90,8 +89,6 @@ class PeerBatchBuilder {
  private:
   PackedWriter packed_;
   flatbuffers::FlatBufferBuilder builder_{1024};
-  std::vector<flatbuffers::Offset<wire::RaftMessage>> messages_;
-  std::vector<wire::Heartbeat> heartbeats_, replies_;
   std::vector<flatbuffers::Offset<wire::SnapshotPart>> parts_;
   std::vector<flatbuffers::Offset<wire::SnapshotReply>> part_replies_;
   std::string founding_;

@@ -21,22 +21,12 @@ ByteView bytes_of(const flatbuffers::FlatBufferBuilder& builder) {
   return {reinterpret_cast<const std::byte*>(builder.GetBufferPointer()), builder.GetSize()};
 }
 
-// Hash positions of a descriptor, both inclusive (partition/format/position.h: 00 01 hash8 …).
-uint64_t hash_bound(std::string_view position) {
-  if (position.size() < 10 || position[0] != 0 || position[1] != 1) return 0;
-  uint64_t hash = 0;
-  for (size_t i = 2; i < 10; ++i) hash = hash << 8 | static_cast<uint8_t>(position[i]);
-  return hash;
-}
-
 [[gnu::noinline]] void put(TableWriter& writer, TableWriter::Link link, const Route& route) {
   using Field = wire::Route;
   const partition::Descriptor& owner = route.partition;
   TableWriter::Table table = writer.table(link);
   table.add(Field::VT_PARTITION, owner.id.value());
   table.add(Field::VT_GENERATION, owner.generation);
-  table.add(Field::VT_HASH_FIRST, hash_bound(owner.start));
-  table.add(Field::VT_HASH_LAST, hash_bound(owner.end) - 1);
   table.add(Field::VT_LEADER, route.leader.value());
   const auto address = table.link(Field::VT_ADDRESS);
   const auto start = table.link(Field::VT_START, !owner.start.empty());
@@ -66,7 +56,7 @@ uint64_t hash_bound(std::string_view position) {
 
 }  // namespace
 
-// Of the request's kind. An older node knows no such kind, and refuses it.
+// Of the request's kind.
 static constexpr uint8_t kEphemeralBit = 128;
 static constexpr uint8_t kHidesVersions = 16;  // of its flags
 

@@ -46,7 +46,7 @@ class DumpedRows {
       record.fields.deadline = convert(head.fields.deadline);
       if (is_lock(position)) record.value = lock = with_deadlines(head.value, convert);
     }
-    make_record_value(record, kSplitMergeLevel, value_);
+    make_record_value(record, value_);
     batch_.put(row_, value_);
   }
   std::string_view bytes() const { return batch_.bytes(); }

@@ -9,6 +9,7 @@
 #include "kahuna/partition/state/change.h"
 #include "kahuna/partition/state/keyspaces.h"
 #include "kahuna/partition/state/pages.h"
+#include "runtime/old_levels.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"

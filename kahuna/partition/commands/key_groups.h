@@ -6,7 +6,6 @@
 
 namespace kahuna::partition {
 
-inline constexpr SemanticLevel kKeyGroupsLevel{12};
 inline constexpr size_t kGroupKeysMax = 256, kGroupBytesMax = size_t{256} << 10;
 
 // Answer::version is the highest version that no commit time has given, since only those can be uncertain.

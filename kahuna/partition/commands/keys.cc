@@ -8,6 +8,7 @@
 #include "kahuna/partition/state/change.h"
 #include "kahuna/partition/state/due_keys.h"
 #include "kahuna/partition/state/joined_strings.h"
+#include "runtime/old_levels.h"
 #include "runtime/probe.h"
 #include "runtime/reason_texts.h"
 #include "schemas/body.h"

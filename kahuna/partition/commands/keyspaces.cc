@@ -4,6 +4,7 @@
 #include "kahuna/keyspace/view.h"
 #include "kahuna/partition/format/restored.h"
 #include "kahuna/partition/state/change.h"
+#include "runtime/old_levels.h"
 #include "runtime/probe.h"
 
 namespace kahuna::partition {

@@ -5,6 +5,7 @@
 #include "kahuna/partition/commands/commands.h"
 #include "kahuna/partition/format/lease.h"
 #include "kahuna/partition/state/change.h"
+#include "runtime/old_levels.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/leases_generated.h"

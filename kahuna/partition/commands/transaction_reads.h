@@ -3,6 +3,7 @@
 
 #include "kahuna/partition/format/prefix_ranges.h"
 #include "kahuna/partition/state/state_machine.h"
+#include "runtime/old_levels.h"
 #include "runtime/probe.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"

@@ -19,6 +19,7 @@
 #include "kahuna/partition/state/pages.h"
 #include "kahuna/partition/state/steps.h"
 #include "runtime/check.h"
+#include "runtime/old_levels.h"
 #include "runtime/probe.h"
 #include "runtime/reason.h"
 #include "schemas/body.h"

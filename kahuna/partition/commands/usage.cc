@@ -162,7 +162,6 @@ class UsageRows {
     if (query_.lists_leases()) {
       const LeaseTerms terms = terms_of_lease(head.value);
       UsageRow& its = row(Kind::kLease, *name);
-      if (query_.what == UsageQuery::What::kLeases) its.keys = terms.keys;
       its.granted_ms = terms.ttl_ms;
       its.left_ms = time_left(head.fields.deadline, now_);
     } else if (prefix_.empty()) {
@@ -293,7 +292,8 @@ std::optional<UsageQuery> decode_usage_query(std::string_view body) {
       return std::nullopt;
     query.caches.prefixes.push_back({policy, cache->victims()});
   }
-  const bool is_sound = query.what <= UsageQuery::What::kLeasedKeys &&
+  using enum UsageQuery::What;
+  const bool is_sound = (query.what == kGroups || query.what == kPrefixes || query.lists_leases()) &&
                         query.from >= user_positions() && query.from.size() <= 8 * kKeyBytesMax &&
                         (query.to.empty() || query.from < query.to);
   return is_sound ? std::optional(std::move(query)) : std::nullopt;

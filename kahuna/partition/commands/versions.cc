@@ -84,7 +84,7 @@ Result<Answer> read_range(StateMachine& state, const Query& query) {
                                             .at = query.at,
                                             .start = view_of((*body)->start()),
                                             .end = view_of((*body)->end())}));
-  const bool has_identities = (*body)->in_transaction() && state.level() >= kIdentityLevel;
+  const bool has_identities = (*body)->in_transaction();
   for (ScanItem& item : answer.page.items) {
     item.ttl_ms = time_left(item.record.fields.deadline, state.key_time(query.now));
     if (has_identities) item.identity = state.identity(item.key, item.record);

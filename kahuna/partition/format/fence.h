@@ -1,7 +1,7 @@
 // A fence is a transaction's read of a lock whose identity is the token of a hold, plus one. It is
 // valid while that hold exists, whatever other holders do.
 //
-// Its revision is the lock's newest token when its sender saw the hold. Older programs and entries
+// Its revision is the lock's newest token when its sender saw the hold. Entries
 // below kFenceLevel compare only that, so they miss the end of one hold among several.
 #pragma once
 

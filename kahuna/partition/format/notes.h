@@ -16,7 +16,7 @@
 
 #include "kahuna/partition/format/types.h"
 #include "runtime/check.h"
-#include "runtime/levels.h"
+#include "runtime/old_levels.h"
 
 namespace kahuna::partition {
 

@@ -42,7 +42,7 @@ class RetentionAtPresent final : public engine::ShorterRetention {
                        .version = record->version,
                        .fields = {.type = kHistoryGapType},
                        .value = kMarkerValue},
-                      kPrefixRetentionLevel, replacement);
+                      replacement);
     return replacement.size() < value.size();
   }
 

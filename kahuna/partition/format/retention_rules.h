@@ -26,8 +26,6 @@
 
 namespace kahuna::partition {
 
-inline constexpr SemanticLevel kPrefixRetentionLevel{12};
-
 struct RetentionRule {
   std::string prefix;
   uint64_t retention_ms = 0;

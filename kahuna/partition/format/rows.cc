@@ -53,10 +53,6 @@ uint64_t read_little(std::string_view bytes, size_t at) {
   std::memcpy(&v, bytes.data() + at, sizeof v);
   return v;
 }
-// Rows that members of the first release can read.
-bool is_first(SemanticLevel level) {
-  return level <= kFirstSemanticLevel;
-}
 char kind_byte(RowKind kind) {
   return char(kind);
 }
@@ -145,25 +141,22 @@ void put_descriptor(const Descriptor& descriptor, engine::WriteBatch& batch) {
              std::byteswap(~index.value()), std::byteswap(~ordinal));
 }
 
-[[gnu::flatten]] void make_record_value(const RecordRow& record, SemanticLevel level, std::string& value) {
+[[gnu::flatten]] void make_record_value(const RecordRow& record, std::string& value) {
   const Fields& fields = record.fields;
   const bool created_earlier =
       !record.tombstone && record.created != Origin{record.version, record.revision};
-  assign_all(value, is_first(level) ? kFormat : kRecordFormat,
-             record.tombstone ? kTombstoneFlag : char{0}, record.revision.value());
-  if (!is_first(level)) {
-    char& flags = value[1];
-    const auto name = [&flags](char flag) { flags = static_cast<char>(flags | flag); };
-    if (fields.deadline) name(kDeadlineFlag);
-    if (fields.lease != 0) name(kLeaseFlag);
-    if (fields.type != 0) name(kTypeFlag);
-    if (created_earlier) name(kCreatedFlag);
-    if (fields.deadline) append_little(value, fields.deadline.value());
-    if (fields.lease != 0) append_little(value, fields.lease);
-    if (fields.type != 0) value.push_back(static_cast<char>(fields.type));
-    if (created_earlier)
-      append_all(value, record.created.version.value(), record.created.revision.value());
-  }
+  assign_all(value, kRecordFormat, record.tombstone ? kTombstoneFlag : char{0}, record.revision.value());
+  char& flags = value[1];
+  const auto name = [&flags](char flag) { flags = static_cast<char>(flags | flag); };
+  if (fields.deadline) name(kDeadlineFlag);
+  if (fields.lease != 0) name(kLeaseFlag);
+  if (fields.type != 0) name(kTypeFlag);
+  if (created_earlier) name(kCreatedFlag);
+  if (fields.deadline) append_little(value, fields.deadline.value());
+  if (fields.lease != 0) append_little(value, fields.lease);
+  if (fields.type != 0) value.push_back(static_cast<char>(fields.type));
+  if (created_earlier)
+    append_all(value, record.created.version.value(), record.created.revision.value());
   value.append(record.value);
 }
 
@@ -222,15 +215,12 @@ void make_operations_row(PartitionId id, Watermark highest, std::string& row) {
   append_big(row, highest.value());
 }
 
-void begin_operations_value(SemanticLevel level, std::string& value) {
-  value.assign(1, is_first(level) ? kFormat : kOperationsFormat);
+void begin_operations_value(std::string& value) {
+  value.assign(1, kOperationsFormat);
 }
 
-[[gnu::flatten]] void append_operation(const OperationRow& operation, SemanticLevel level, std::string& value) {
+[[gnu::flatten]] void append_operation(const OperationRow& operation, std::string& value) {
   const auto& [client, sequence, stamp, reply] = operation;
-  if (is_first(level))
-    return append_all(value, client, sequence, stamp.value(), reply.stamp.value(),
-                      reply.revision.value(), char(reply.outcome));
   append_all(value, client, sequence, stamp.value(), reply.stamp.value(), reply.version.value(),
              reply.revision.value(), char(reply.outcome), char(reply.body.size()), reply.body);
 }
@@ -242,16 +232,12 @@ std::string make_state_row(PartitionId id) {
 }
 
 void make_state_value(const StateRow& state, std::string& value) {
-  const bool has_ages = state.level >= kKeptRepliesLevel;
-  value.assign(1, is_first(state.level) ? char(kStateFormat - 1) : has_ages ? kAgesFormat : kStateFormat);
+  value.assign(1, kAgesFormat);
   append_little(value, state.last.value());
   append_little(value, state.floor.value());
   append_little(value, state.log_time.value());
-  if (is_first(state.level)) return;
   append_little(value, state.level.value());
   append_little(value, state.version.value());
-  if (state.first_token.value() == 0 && state.ephemeral_begins == 0 && !state.purged && !has_ages)
-    return;
   append_little(value, static_cast<uint64_t>(state.first_token.value()));
   append_little(value, state.ephemeral_begins | (state.ephemeral_left ? kLeftBit : 0));
   append_little(value, state.purged.value());
@@ -407,10 +393,7 @@ std::optional<Watermark> read_operations_row(std::string_view row, std::string_v
 }
 
 bool is_newer_state_value(std::string_view value, SemanticLevel known) {
-  const int format = known <= kFirstSemanticLevel ? kStateFormat - 1
-                     : known < kKeptRepliesLevel  ? kStateFormat
-                     : known < kDowntimeLevel     ? kAgesFormat
-                                                  : kTokenFloorFormat;
+  const int format = known < kDowntimeLevel ? kAgesFormat : kTokenFloorFormat;
   return !value.empty() && uint8_t(value[0]) > format;
 }
 

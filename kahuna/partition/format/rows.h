@@ -29,7 +29,7 @@
 //   state      30 · partition id 8
 //              -> format u8 (3) · last stamp u64 · floor u64 · log time u64 · level u64 · last version
 //                 u64 · first token u64 of locks · ephemeral halves begun u64, whose highest bit says that the last one was left to the next leader, highest version of a deleted key that was forgotten u64, all three absent when 0; format 2 ends with the log time, format 1
-//                 before it. Format 4, from level 12 on, has all these numbers, and then first stamp u64 ·
+//                 before it. Format 4 has all these numbers, and then first stamp u64 ·
 //                 deadline u64 for each step of reply_ages.h. Format 5, from level 13 on, has the bytes of
 //                 downtime.h before these steps, unless they would be empty. Format 6 has the import epoch u64
 //                 before these bytes, and format 7 the token floor u64 behind that epoch
@@ -45,9 +45,8 @@
 //   install    38 · partition id 8
 //              -> format u8 (1; 2: vacant) · stream u64 · log index u64 · term u64 · parts u64 · last row
 //
-// A partition that has applied no command of a level above 2 writes records and operations in format 1
-// and its state in format 2, as the first release does: until all members know a later level, any of
-// them may be sent these rows.
+// Records and operations of format 1, and states of the formats 1 to 3, are only read. They stay in stores
+// and logs that a release before 0.5.0 has written.
 //
 // Mortal, name and indexes rows follow from the records (derived.h). Each node makes its own, and they
 // are not sent.
@@ -74,6 +73,7 @@
 #include "kahuna/partition/format/downtime.h"
 #include "kahuna/partition/format/reply_ages.h"
 #include "kahuna/partition/format/types.h"
+#include "runtime/old_levels.h"
 
 namespace kahuna::partition {
 
@@ -158,7 +158,7 @@ ReplyRow read_reply_value(std::string_view value);
 // Append into `row` / `value`, which are cleared first.
 void make_record_row(std::string_view position, Timestamp version, Index index, uint32_t ordinal,
                      std::string& row);
-void make_record_value(const RecordRow& record, SemanticLevel level, std::string& value);
+void make_record_value(const RecordRow& record, std::string& value);
 std::string make_mortal_row(PartitionId id, LogTime deadline, std::string_view position,
                             DeadlineSet set = DeadlineSet::kAll);
 std::string make_number_value(uint64_t number);  // of horizon rows
@@ -170,9 +170,8 @@ std::string make_indexes_row(PartitionId id, IndexesPart part);
 std::string make_horizon_row(PartitionId id);
 std::string make_merges_row(PartitionId id);
 void make_operations_row(PartitionId id, Watermark highest, std::string& row);
-// `level` is the partition's, the same for a whole row.
-void begin_operations_value(SemanticLevel level, std::string& value);
-void append_operation(const OperationRow& operation, SemanticLevel level, std::string& value);
+void begin_operations_value(std::string& value);
+void append_operation(const OperationRow& operation, std::string& value);
 std::string make_state_row(PartitionId id);
 void make_state_value(const StateRow& state, std::string& value);
 std::string make_members_row(PartitionId id);

@@ -35,9 +35,6 @@ struct Command;
 struct Query;
 struct Descriptor;
 
-// A Prepare may name no time, and a resolution discards an intent above its commit time (I1).
-inline constexpr SemanticLevel kPrepareTimesLevel{12};
-
 // The first byte of a reply's body, and of rows.
 enum class Verdict : uint8_t {
   kUndecided = 0,  // also for a transaction unknown to the anchor

@@ -13,6 +13,7 @@
 #include "kahuna/partition/state/due_keys.h"
 #include "kahuna/partition/state/pages.h"
 #include "kahuna/partition/state/state.h"
+#include "runtime/old_levels.h"
 #include "runtime/probe.h"
 
 namespace kahuna::partition {

@@ -15,6 +15,7 @@
 #include "kahuna/partition/state/command.h"
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/partition/state/state_machine.h"
+#include "runtime/old_levels.h"
 #include "runtime/probe.h"
 
 namespace kahuna::partition {

@@ -5,6 +5,7 @@
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/partition/state/split_merge.h"
 #include "runtime/check.h"
+#include "runtime/old_levels.h"
 #include "schemas/command_generated.h"
 #include "schemas/table_writer.h"
 #include "schemas/tables.h"
@@ -60,6 +61,10 @@ Result<> validate_any_key(std::string_view key, SemanticLevel level) {
 }
 
 }  // namespace
+
+Result<> validate_plain_key(std::string_view key) {
+  return validate_key(key, kFirstSemanticLevel);  // which has no hidden names
+}
 
 Result<> validate_key(std::string_view key, SemanticLevel level) {
   RETURN_IF_ERROR(validate_any_key(key, level));

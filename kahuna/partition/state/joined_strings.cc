@@ -4,6 +4,7 @@
 #include "kahuna/partition/format/paged_strings.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/indexes/head_pool.h"
+#include "runtime/old_levels.h"
 #include "runtime/probe.h"
 
 namespace kahuna::partition {

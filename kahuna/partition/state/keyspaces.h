@@ -9,7 +9,6 @@
 namespace kahuna::partition {
 
 inline constexpr uint8_t kKeyspaceType = 4;                 // of a record (record.h)
-inline constexpr SemanticLevel kSteppedRevisionsLevel{12};  // KSM5 of keyspace/machine.h
 
 // For Outcome::kBusy, and for reads meanwhile.
 Error keyspace_is_busy();

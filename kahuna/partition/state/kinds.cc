@@ -21,6 +21,7 @@
 #include "kahuna/partition/state/token_floor.h"
 #include "kahuna/partition/state/usage.h"
 #include "runtime/check.h"
+#include "runtime/old_levels.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "schemas/tables.h"

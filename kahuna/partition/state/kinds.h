@@ -74,7 +74,7 @@ struct Query {
   std::string body;                 // only the kind's own code reads it
   uint32_t waiting = 0;             // kLockShow: requests that wait for it
   Timestamp age;                    // of the transaction that reads; 0: there is none
-  bool shows_versions = false;      // to a client (node/ordering/shown_versions.h)
+  bool shows_versions = false;      // to a client (node/ordering/unique_versions.h)
   bool inspects = false;            // it leaves the order of eviction alone
   bool takes_headers = false;       // of paged strings; otherwise joined_strings.h applies
   Timestamp last_intent = kLatest;  // the newest intent that its first wait was for

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "kahuna/partition/format/hidden_keys.h"
+#include "runtime/old_levels.h"
 #include "runtime/probe.h"
 
 namespace kahuna::partition {

@@ -21,6 +21,7 @@
 #include "kahuna/partition/state/split_merge.h"
 #include "kahuna/partition/state/state_machine.h"
 #include "runtime/lazy_deque.h"
+#include "runtime/old_levels.h"
 #include "schemas/split_merge_generated.h"
 
 namespace kahuna::partition {

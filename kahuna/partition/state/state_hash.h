@@ -15,9 +15,8 @@
 
 namespace kahuna::partition {
 
-// The payload of the no-op entry that requests a hash, and its level.
+// The payload of the no-op entry that requests a hash.
 inline constexpr std::string_view kStateHashVersion = "hash1";
-inline constexpr SemanticLevel kStateHashLevel{12};
 
 class StateHash {
  public:

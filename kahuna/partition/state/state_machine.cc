@@ -23,6 +23,7 @@
 #include "kahuna/partition/state/pages.h"
 #include "kahuna/partition/state/state.h"
 #include "runtime/check.h"
+#include "runtime/old_levels.h"
 #include "runtime/probe.h"
 
 namespace kahuna::partition {
@@ -311,7 +312,7 @@ void StateMachine::collect(WriteBatch& batch) {
                        .fields = head.fields,
                        .created = head.created,
                        .value = head.value},
-                      state.level, state.value);
+                      state.value);
     batch.put(state.row, state.value);
   };
   const bool is_ephemeral = state.limits.forgotten_names != nullptr;

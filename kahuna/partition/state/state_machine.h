@@ -47,6 +47,8 @@ namespace kahuna::partition {
 // clients.
 Result<> validate(const Command& command);
 Result<> validate_key(std::string_view key, SemanticLevel level = kCurrentSemanticLevel);
+// It also refuses the hidden names of databases and pages.
+Result<> validate_plain_key(std::string_view key);
 
 // Entry payloads (schemas/command.fbs). decode refuses anything the verifier does not accept.
 // `stamp` is the leader's log time, beside the command and no part of it: CommandView::log_time.
@@ -94,6 +96,8 @@ struct Limits {
   // Entries and rows of a later level need a newer program. Lower than what this one knows: it
   // plays an older one.
   SemanticLevel level_max = kCurrentSemanticLevel;
+  // A founder records at most this level. Lower: the cluster looks like one of an earlier release.
+  SemanticLevel founding_level = kCurrentSemanticLevel;
 };
 
 // A split or a merge (split_merge.h), as the partition on the left has applied it.

@@ -250,8 +250,7 @@ Result<std::vector<Version>> StateMachine::history(std::string_view key, Revisio
     if (versions.size() == limit || bytes > kScanBytesMax) return false;
     bytes += head.value.size();
     versions.push_back({head.alive, state.public_record(head)});
-    if (is_overwritten && state.level >= kUniqueVersionsLevel)
-      versions.back().record.version = unusable_version(head.version);
+    if (is_overwritten) versions.back().record.version = unusable_version(head.version);
     return true;
   };
   RETURN_IF_ERROR(ReadableHistory(state.engine, state.heads, state.limits).visit(position, take));

@@ -6,6 +6,7 @@
 #include "kahuna/partition/format/notes.h"
 #include "kahuna/partition/state/state.h"
 #include "runtime/check.h"
+#include "runtime/old_levels.h"
 #include "runtime/probe.h"
 
 namespace kahuna::partition {
@@ -96,8 +97,8 @@ void StateMachine::State::free_replies(size_t count, size_t kept) {
   size_t next = operations.size() - std::exchange(unsaved_operations, 0);
   while (next < operations.size()) {
     const size_t end = std::min(next + kRowOperationsMax, operations.size());
-    begin_operations_value(level, value);
-    for (; next < end; ++next) append_operation(operations[next], level, value);
+    begin_operations_value(value);
+    for (; next < end; ++next) append_operation(operations[next], value);
     operations_rows.push_back(operations[end - 1].stamp);
     make_operations_row(descriptor.id, operations_rows.back(), row);
     batch.put(row, value);
@@ -118,9 +119,7 @@ std::optional<Reply> StateMachine::executed(const OperationId& id, std::string_v
 bool StateMachine::has_old_replies(LogTime now) const {
   const State& state = *state_;
   // Fewer are not worth an entry.
-  if (is_frozen() || state.level < kKeptRepliesLevel ||
-      state.operations.size() <= 3 * kOldRepliesKept)
-    return false;
+  if (is_frozen() || state.operations.size() <= 3 * kOldRepliesKept) return false;
   ReplyAges ages = state.ages;
   ages.advance(now);
   return !ages.is_recent(state.operations[2 * kOldRepliesKept].stamp);
@@ -134,7 +133,7 @@ LogTime StateMachine::replies_due() const {
   // Less is not worth an entry that wakes an idle partition.
   constexpr size_t kSpareRecords = 4096, kSpareBytes = size_t{256} << 10;
   const State& state = *state_;
-  if (is_frozen() || state.level < kKeptRepliesLevel) return {};
+  if (is_frozen()) return {};
   if (state.operations.size() > state.limits.operation_records_max + kSpareRecords)
     return state.ages.is_recent(state.operations.oldest_stamp()) ? state.ages.steps.front().deadline
                                                                  : state.log_time;

@@ -7,6 +7,7 @@
 #include "kahuna/partition/format/split_merge_tables.h"
 #include "kahuna/partition/indexes/operation_merge.h"
 #include "kahuna/partition/state/state.h"
+#include "runtime/old_levels.h"
 #include "runtime/probe.h"
 
 namespace kahuna::partition {
@@ -63,11 +64,11 @@ void StateMachine::State::write_child(const Descriptor& child, Index index,
   for (size_t first = 0; first < shared->size(); first += kRowOperationsMax) {
     const size_t end = std::min(first + kRowOperationsMax, shared->size());
     make_operations_row(child.id, (*shared)[end - 1].stamp, row);
-    split_rows.put_late({row, [shared, first, end, its_level = level] {
+    split_rows.put_late({row, [shared, first, end] {
                            std::string rows;
-                           begin_operations_value(its_level, rows);
+                           begin_operations_value(rows);
                            for (size_t i = first; i < end; ++i)
-                             append_operation((*shared)[i], its_level, rows);
+                             append_operation((*shared)[i], rows);
                            return rows;
                          }});
   }
@@ -140,8 +141,7 @@ Result<std::string> StateMachine::frozen_content(size_t bytes_max) {
   std::string body = encode(/*cancels=*/false);
   constexpr size_t kFieldBytes = 64;  // of the field itself, its padding and the floor
   Watermark floor = state.last;       // the merge carries the records above it
-  if (const size_t used = body.size() + kFieldBytes;
-      used <= bytes_max && state.level >= kMergedOperationsLevel) {
+  if (const size_t used = body.size() + kFieldBytes; used <= bytes_max) {
     const std::string packed = pack_operations(state.operations, state.floor, bytes_max - used);
     floor = packed_floor(packed);
     body = encode(false, packed);

@@ -23,11 +23,10 @@ struct UsageQuery {
     // Groups the keys below prefixes[0] by their names up to the next '/' or ':'. Below the empty
     // prefix there are also rows for databases, keyspaces, locks, sequences and leases.
     kGroups,
-    kLeases,
     // One row for each prefix, for the whole partition (prefix_sizes.h). No rows: it is still counting.
-    kPrefixes,
-    // As kLeases, but a page counts its own keys that name a lease, not the lease's attachments.
-    // Only the row from the lease's own page has its times. Needs kDetachLevel.
+    kPrefixes = 2,
+    // One row for each lease, with the page's own keys that name it. Only the row from the lease's
+    // own page has its times.
     kLeasedKeys
   };
   What what = What::kGroups;
@@ -36,7 +35,7 @@ struct UsageQuery {
   std::string after = {};  // kGroups: only later keys get rows of their own
   CacheQuery caches = {};  // kPrefixes
 
-  bool lists_leases() const { return what == What::kLeases || what == What::kLeasedKeys; }
+  bool lists_leases() const { return what == What::kLeasedKeys; }
 };
 
 struct UsageRow {

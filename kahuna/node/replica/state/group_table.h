@@ -140,7 +140,7 @@ class GroupTable : public Lifetime {
   std::map<PartitionId, Group*> by_id_;
   std::vector<Group*> dirty_;
   bool is_scheduled_ = false, stopped_ = false, is_retired_ = false;
-  SemanticLevel level_ = kFirstSemanticLevel;
+  SemanticLevel level_ = kOldestLiveLevel;
   LoopCounters counters_;
   Token next_own_token_ = ~Token{0};
 };

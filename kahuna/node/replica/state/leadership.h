@@ -14,7 +14,6 @@
 #include "kahuna/node/ordering/certain_versions.h"
 #include "kahuna/node/ordering/last_writes.h"
 #include "kahuna/node/ordering/read_barriers.h"
-#include "kahuna/node/ordering/shown_versions.h"
 #include "kahuna/node/ordering/unique_versions.h"
 #include "kahuna/node/replica/state/owned.h"
 #include "kahuna/node/replica/state/stages.h"
@@ -48,7 +47,6 @@ struct Proposals {
   bool is_uncertified = false;  // from certify_soon() until its timestamp is requested
   ReadBarriers barriers;        // each until it expires or a command passes it
 
-  ShownVersions shown;
   UniqueVersions versions;
   Index last_shared;              // the last entry with a shared version
   Timestamp drawn;                // no proposed command draws a higher version; never falls
@@ -64,7 +62,7 @@ struct Deadlines {
   Timestamp last_due_write;       // no later version has replaced a due key
 };
 
-// EphemeralStores::close() resets all but `shown`, `versions` and `begins_outdated`. It runs at the
+// EphemeralStores::close() resets all but `versions` and `begins_outdated`. It runs at the
 // end of the term, and when a begin entry is refused or overtaken by a freeze.
 struct EphemeralState {
   // The former leader's store, from the applied begin entry until it is loaded.
@@ -94,7 +92,6 @@ struct EphemeralState {
   std::unique_ptr<Ephemeral> store;  // from its opening until the range changes
   std::optional<Arrival> arrival;
   bool awaits_step = false;  // in the queue of EphemeralStores
-  ShownVersions shown;
   UniqueVersions versions;
   std::vector<std::pair<ReadRequest, Callback<void(Result<ReadAnswer>)>>> requests;  // that wait
   std::optional<Transfer> transfer;  // until the store resumes or the range changes

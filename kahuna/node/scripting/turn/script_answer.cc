@@ -60,10 +60,4 @@ std::string note_of(const ScriptEnd& end) {
   return partition::note_for(note, write(shorter, /*forgotten=*/true));
 }
 
-bool has_lost_result(const Response& response) {
-  if (!response.ok() || partition::is_long_note(response.body)) return false;
-  const auto ran = Body<scripts::Ran>::read(response.body);
-  return ran && (*ran)->forgotten() && !script::is_failure(script::Kind{(*ran)->kind()});
-}
-
 }  // namespace kahuna::node

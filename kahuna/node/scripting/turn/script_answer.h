@@ -23,8 +23,6 @@ ScriptEnd conflict_end(Timestamp age = {});
 std::string ran_of(const ScriptEnd& end);
 // As partition/format/notes.h describes it. The summary lacks the items.
 std::string note_of(const ScriptEnd& end);
-// Whether the response is the summary of a script that has succeeded.
-bool has_lost_result(const Response& response);
 
 inline Response script_answer(std::string ran, Timestamp version = {}, bool replayed = false) {
   return {

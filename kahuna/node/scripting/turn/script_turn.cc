@@ -87,7 +87,6 @@ class TurnStore final : public script::Store {
     const partition::PositionRange range{partition::position_in(bucket, bucket + "/"),
                                          partition::position_in(bucket, bucket + "0")};
     if (state_.transactions().blocker_of(range, kLatest)) return too_long();
-    const bool has_identities = state_.level() >= kIdentityLevel;
     uint64_t sum = 0;
     std::vector<Listed> found;
     size_t taken = 0;
@@ -98,7 +97,7 @@ class TurnStore final : public script::Store {
         if (lies_in_pages(item.record)) return too_long();
         taken += item.key.size() + item.record.value.size();
         sum = partition::add_to_sum(sum, item.key, item.record.revision.value(),
-                                    has_identities ? state_.identity(item.key, item.record) : 0);
+                                    state_.identity(item.key, item.record));
         if (partition::is_due(item.record.fields, now_))
           overdue_.push_back({item.record.fields.deadline, partition::position_of(item.key)});
         found.push_back({std::move(item.key), seen(item.record)});
@@ -112,7 +111,7 @@ class TurnStore final : public script::Store {
         readings_.push_back({.from = range.start,
                              .to = range.end,
                              .sum = sum,
-                             .identity = has_identities ? 1U : 0U});
+                             .identity = 1});
       return found;
     }
   }
@@ -173,8 +172,7 @@ class TurnStore final : public script::Store {
 
 std::string commit_of(const std::vector<TurnStore::Reading>& readings,
                       const std::vector<Write>& writes, const std::string& note,
-                      bool records_outcome, SemanticLevel level = {},
-                      const OperationId* receipt = nullptr) {
+                      bool records_outcome, const OperationId* receipt = nullptr) {
   return make_body([&](auto& builder) {
     std::vector<flatbuffers::Offset<txn::Read>> reads;
     for (const TurnStore::Reading& each : readings) {
@@ -184,10 +182,9 @@ std::string commit_of(const std::vector<TurnStore::Reading>& readings,
     }
     std::vector<flatbuffers::Offset<txn::Write>> list;
     for (const Write& write : writes) {
-      const bool keeps_lease = write.keeps_lease && level >= kKeptFieldsLevel;
       const auto keeps = write.what == Write::What::kReplace  ? partition::Keeps::kExpiry
                          : write.what == Write::What::kExtend ? partition::Keeps::kValue
-                         : keeps_lease                        ? partition::Keeps::kLease
+                         : write.keeps_lease                  ? partition::Keeps::kLease
                                                               : partition::Keeps::kNothing;
       const auto key = bytes_in(builder, write.key), value = bytes_in(builder, write.value);
       list.push_back(txn::CreateWrite(builder, key, value, write.what == Write::What::kDelete,
@@ -303,7 +300,7 @@ Result<partition::Answer> plan_in_turn(const ScriptTurn& turn, partition::StateM
   if (records_outcome) answer.reply->outcome = partition::Outcome::kDone;
   const std::string note = records_outcome ? note_of({.outcome = ended->outcome}) : std::string();
   answer.body = commit_with_note(turn, note, [&](const auto& its_note) {
-    return commit_of(store.readings(), ended->writes, its_note, records_outcome, state.level(),
+    return commit_of(store.readings(), ended->writes, its_note, records_outcome,
                      records_outcome && turn.has_receipt ? &turn.operation : nullptr);
   });
   return answer;

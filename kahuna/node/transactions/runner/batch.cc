@@ -35,15 +35,6 @@ Time Batch::now() const {
   return world_.host.clock->now();
 }
 
-SemanticLevel Batch::level() const {
-  return world_.service.view().level();
-}
-
-// Before that level a unit commits under its own id, and so only once.
-bool Batch::has_receipts() const {
-  return level() >= kDatabasesLevel;
-}
-
 Time Batch::deadline() const {
   Time last;
   for (const auto& unit : units_) last = std::max(last, unit->deadline);
@@ -75,7 +66,7 @@ Result<> Batch::run_attempt() {
   }
   if (end != AttemptEnd::kAgain) {
     // The router says kTooOld only of a commit that has never run, such as after a merge.
-    const bool needs_new_id = !end && end.error().code == ErrorCode::kTooOld && !has_own_id_;
+    const bool needs_new_id = !end && end.error().code == ErrorCode::kTooOld;
     if (!end && !needs_new_id && !(attempt_ && attempt_->is_overtaken())) return fail(end.error());
     on_conflict();
   }
@@ -94,16 +85,14 @@ void Batch::on_conflict() {
     unit->may_have_run |= restart.conflict.empty();
     if (is_locked && was_shared) {
       separate(*unit);
-    } else if ((is_locked && unit->no_wait) || has_own_id_) {
-      unit->abort(is_locked ? "another transaction has locked one of its keys"
-                            : "another transaction has changed one of its keys",
-                  !is_locked);
+    } else if (is_locked && unit->no_wait) {
+      unit->abort("another transaction has locked one of its keys", /*is_recorded=*/false);
       remove(*unit);
     }
   }
   // Locks do not help against a condition that never holds.
   constexpr size_t kImmediateRetriesMax = 8;
-  if (conflicts_ > kImmediateRetriesMax || level() < kQueueLevel) pause();
+  if (conflicts_ > kImmediateRetriesMax) pause();
 }
 
 void Batch::pause() {
@@ -217,7 +206,7 @@ Result<> Batch::find_earlier_runs() {
   TxnUnits requested;
   std::vector<Request> requests;
   for (const auto& unit : units_) {
-    if (unit->receipt.client == 0 || !has_receipts() || !unit->may_have_run) continue;
+    if (unit->receipt.client == 0 || !unit->may_have_run) continue;
     const txn::Id id = txn_id_of(unit->receipt);
     requested.push_back(unit);
     requests.push_back(

@@ -84,7 +84,6 @@ class Batch {
   Time first_deadline() const;
   // For a unit that runs alone, after begin().
   void extend_deadline(Time until);
-  SemanticLevel level() const;  // the cluster's
   size_t conflicts() const { return conflicts_; }
   // The key of the last conflict, unless it is the anchor.
   std::string_view foreign_conflict() const {
@@ -113,7 +112,6 @@ class Batch {
 
  private:
   Time now() const;
-  bool has_receipts() const;
   bool avoids_outages() const { return kind_ == Kind::kQueued && is_shared(); }
 
   // batch.cc: the units, and their errors.
@@ -139,7 +137,6 @@ class Batch {
   TxnUnits units_;
   const Kind kind_;
   Timestamp unit_age_;       // the last age that an attempt has taken from a unit
-  bool has_own_id_ = false;  // the attempt commits under the id of its only unit
   bool has_committed_ = false;
   size_t conflicts_ = 0;
   std::string conflict_;                    // the last key

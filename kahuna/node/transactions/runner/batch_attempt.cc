@@ -50,7 +50,7 @@ Result<txn::Attempt*> Batch::begin(txn::TransactionOptions options) {
   if (conflicts_ == 0)
     std::erase_if(restart.claims, [](const auto& each) { return !each.second.held; });
   const bool is_optimistic = first.is_optimistic && !is_shared() && !attempt_;
-  options.restarts = level() >= kQueueLevel && !is_optimistic;
+  options.restarts = !is_optimistic;
   // Another claim would release these locks first.
   const bool holds_claims = !first.held.empty();
   if (holds_claims) {
@@ -68,11 +68,9 @@ Result<txn::Attempt*> Batch::begin(txn::TransactionOptions options) {
     return ids.next(service.view().watermark());
   };
   const OperationId id = new_id();
-  has_own_id_ = !has_receipts() && first.receipt.client != 0;
-  CHECK(!has_own_id_ || !is_shared());
   attempt_.reset();
   sender_ = std::make_unique<RouterSender>(
-      world_.router, world_.host.random("attempt", id.sequence), has_own_id_ ? first.receipt : id,
+      world_.router, world_.host.random("attempt", id.sequence), id,
       new_id, observed, first_deadline(), first.is_ephemeral);
   sender_->charge = std::make_shared<MemoryCharge>(
       make_counted<MemoryAccount>(world_.service.budget(), MemoryAccount::Kind::kSignedIn));
@@ -87,7 +85,7 @@ Result<txn::Attempt*> Batch::begin(txn::TransactionOptions options) {
 Result<> Batch::claim() {
   const auto met = await<Result<txn::Attempt::ContendedKeys>>(
       s, [&](auto done) { attempt_->claim(std::move(done)); });
-  // A node that knows no claims refuses them, and the attempt runs without.
+  // After a final refusal the attempt runs without its claims.
   if (!met && (attempt_->is_overtaken() || may_retry(met.error().code) != Retry::kNever))
     return fail(met.error());
   if (met) met_.insert(met->begin(), met->end());
@@ -114,7 +112,7 @@ Result<std::optional<txn::Committed>> Batch::commit(txn::CommitAs how) {
   // A unit's request lasts about so much longer than its deadline.
   constexpr Duration kCommitTimeMin = Duration::millis(200);
   CHECK_LE(how.receipts.size(), units_.size());
-  if (now() >= first_deadline() && !has_own_id_) return std::nullopt;  // RUN5
+  if (now() >= first_deadline()) return std::nullopt;  // RUN5
   sender_->extend_deadline(now() + kCommitTimeMin);
   if (is_shared()) sender_->limits.outcome_until = deadline();
   how.anchor = anchor_;
@@ -126,11 +124,10 @@ Result<std::optional<txn::Committed>> Batch::commit(txn::CommitAs how) {
         attempt_->writes(key))
       how.anchor = key;
   how.records_outcome = !how.receipts.empty();
-  if (has_own_id_ && how.records_outcome) how.note = std::exchange(how.receipts, {}).front().note;
   auto committed =
       attempt_->commit(s, fit_notes(std::move(how), *attempt_, noted_commit_bytes_max(service)));
   has_committed_ = committed && *committed;
-  if (has_committed_ && !has_own_id_) (*committed)->replayed = false;
+  if (has_committed_) (*committed)->replayed = false;
   if (has_committed_) note_commit();
   return committed;
 }

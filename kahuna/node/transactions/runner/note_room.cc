@@ -11,7 +11,7 @@
 namespace kahuna::node {
 
 size_t noted_commit_bytes_max(const Service& service) {
-  return service.view().level() >= kKeptRepliesLevel ? 2 * service.options().value_bytes_max : 0;
+  return 2 * service.options().value_bytes_max;
 }
 
 txn::CommitAs fit_notes(txn::CommitAs how, const txn::Attempt& attempt, size_t commit_bytes_max) {

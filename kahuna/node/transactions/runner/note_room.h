@@ -10,7 +10,7 @@ namespace kahuna::node {
 
 class Service;
 
-// The size of the largest commit that may have long notes; 0 below kKeptRepliesLevel.
+// The size of the largest commit that may have long notes.
 size_t noted_commit_bytes_max(const Service& service);
 txn::CommitAs fit_notes(txn::CommitAs how, const txn::Attempt& attempt, size_t commit_bytes_max);
 

@@ -4,7 +4,6 @@
 #include <set>
 #include <span>
 
-#include "kahuna/node/ordering/shown_versions.h"
 #include "kahuna/node/transactions/txn_messages.h"
 #include "kahuna/node/transactions/uploads.h"
 #include "kahuna/partition/format/paged_strings.h"
@@ -110,6 +109,20 @@ class PlanKeys {
   size_t bytes_ = 0;
 };
 
+// Whether the plan has a get, or a condition on a version.
+bool shows_versions(const txn::Transaction& plan) {
+  using Of = partition::Condition::Of;
+  const auto names_version = [](const txn::Condition* condition) {
+    const Of of{condition->of()};
+    // A comparison with 0 tests only whether the key exists.
+    return (of == Of::kVersion || of == Of::kCreated) && condition->number() != 0;
+  };
+  const auto is_get = [](const txn::Step* step) { return StepKind{step->what()} == StepKind::kGet; };
+  return std::ranges::any_of(all(plan.conditions()), names_version) ||
+         std::ranges::any_of(all(plan.then()), is_get) ||
+         std::ranges::any_of(all(plan.otherwise()), is_get);
+}
+
 class PlanUnit final : public TxnUnit {
  public:
   PlanUnit(Call&& call, Time now, std::shared_ptr<const Uploaded> uploaded = nullptr)
@@ -117,7 +130,7 @@ class PlanUnit final : public TxnUnit {
     const Request& request = call_.request;
     for (const Request& piece : uploaded_ ? std::span(uploaded_->pieces) : std::span(&request, 1)) {
       parts_.push_back(Body<txn::Transaction>::read_again(piece.command.body));
-      shows_versions_ = !uploaded_ && !keys_shown(piece.command).empty();
+      shows_versions_ = !uploaded_ && shows_versions(*parts_.back());
       // A plan that might have written is remembered, whatever it did.
       if (receipt.client == 0 && !partition::only_reads(piece.command.body))
         receipt = request.command.operation;
@@ -159,12 +172,11 @@ class PlanUnit final : public TxnUnit {
         break;
       }
       PlanUnit* unit = units[ran];
-      unit->has_unique_versions_ = batch.level() >= kUniqueVersionsLevel;
       ASSIGN_OR_RETURN(unit->held_, unit->evaluate(batch.s, keys, batch.is_shared()));
       attempt->keep_writes();
       if (!unit->held_ && unit->is_optimistic) unit->request_turns(batch);
     }
-    if (batch.is_shared() && has_unique_versions_) find_overwritten(units);
+    if (batch.is_shared()) find_overwritten(units);
     for (const PlanUnit* unit : units)
       if (unit->receipt.client != 0)
         how.receipts.push_back({unit->receipt, unit->note(), unit->is_overwritten_});
@@ -216,11 +228,10 @@ class PlanUnit final : public TxnUnit {
     return kahuna::fail(std::move(refusal));
   }
 
-  // The client's next reads of the compared keys hold other writers off. An older node would
-  // take the request for a claim.
+  // The client's next reads of the compared keys hold other writers off.
   void request_turns(Batch& batch) {
     constexpr size_t kTurnsMax = 256;
-    if (batch.level() < kUniqueVersionsLevel || std::exchange(has_requested_turns_, true)) return;
+    if (std::exchange(has_requested_turns_, true)) return;
     txn::Request request{.kind = static_cast<uint8_t>(partition::kTxnClaim)};
     request.body = make_body([&](auto& builder) {
       std::vector<flatbuffers::Offset<txn::Claim>> list;
@@ -278,7 +289,7 @@ class PlanUnit final : public TxnUnit {
     for (const auto& part : parts_)
       for (const txn::Condition* each : all(part->conditions())) {
         const partition::Head& found = keys.head(view_of(each->key()));
-        if (has_unique_versions_) RETURN_IF_ERROR(partition::check_usable(*each, found));
+        RETURN_IF_ERROR(partition::check_usable(*each, found));
         held = held && partition::holds(*each, found);
       }
     std::vector<partition::StepResult> results;
@@ -323,7 +334,7 @@ class PlanUnit final : public TxnUnit {
   bool shows_versions_ = false, has_requested_turns_ = false;
   bool swaps_ = false;  // it writes a key that it compares
   // The last attempt sets the following.
-  bool has_unique_versions_ = false, held_ = false;
+  bool held_ = false;
   bool is_overwritten_ = false;     // a later plan of the same commit writes one of its keys
   std::set<std::string_view> own_;  // the keys that it has written
   std::string results_;
@@ -341,7 +352,7 @@ void run_plan(Runner& runner, Time now, Call&& call, std::shared_ptr<const Uploa
   runner.run_alone(anchor, std::make_shared<PlanUnit>(std::move(call), now, std::move(pieces)));
 }
 
-void run_plan(Runner& runner, SemanticLevel level, Time now, Call&& call) {
+void run_plan(Runner& runner, Time now, Call&& call) {
   const auto body = Body<txn::Transaction>::read(call.request.command.body);
   if (!body || !all((*body)->reads()).empty() || (*body)->receipts())
     return call.done({.error = {ErrorCode::kInvalid,
@@ -349,7 +360,7 @@ void run_plan(Runner& runner, SemanticLevel level, Time now, Call&& call) {
                                 "no receipts; use conditions"}});
   const std::string anchor = call.request.command.key;
   auto unit = std::make_shared<PlanUnit>(std::move(call), now);
-  if (unit->may_share() && level >= kQueueLevel)
+  if (unit->may_share())
     return runner.enqueue(Runner::Type::kPlan, anchor, std::move(unit));
   runner.run_alone(anchor, std::move(unit));
 }

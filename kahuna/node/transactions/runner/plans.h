@@ -9,7 +9,7 @@ struct Uploaded;
 
 // Of a valid `commit`.
 bool is_plan(const Request& request);
-void run_plan(Runner& runner, SemanticLevel level, Time now, Call&& call);
+void run_plan(Runner& runner, Time now, Call&& call);
 void run_plan(Runner& runner, Time now, Call&& call, std::shared_ptr<const Uploaded> pieces);
 
 }  // namespace kahuna::node

@@ -1,4 +1,4 @@
-#include "kahuna/cli/server/former_journals.h"
+#include "kahuna/migrations/journal_room.h"
 
 #include <algorithm>
 #include <charconv>
@@ -6,7 +6,7 @@
 
 #include "runtime/host.h"
 
-namespace kahuna::cli {
+namespace kahuna::migrations {
 namespace {
 
 struct JournalFiles {
@@ -45,4 +45,4 @@ std::optional<size_t> journals_without_room(const std::string& data, uint64_t fr
   return journals;
 }
 
-}  // namespace kahuna::cli
+}  // namespace kahuna::migrations
