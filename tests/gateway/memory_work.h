@@ -38,11 +38,9 @@ class MemoryDatabase final : public Database {
   void remove_page(std::string_view key, collections::PageId id) override {
     pages.erase({std::string(key), id});
   }
-  bool has_collections() const override { return is_upgraded; }
   uint64_t random() override { return ++draws; }
 
   std::map<std::pair<std::string, collections::PageId>, std::string> pages;
-  bool is_upgraded = true;
   uint64_t draws = 0;
   std::map<std::string, Seen, std::less<>> keys;
   std::optional<Error> broken;  // the answer of lookup()

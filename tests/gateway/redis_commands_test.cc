@@ -117,13 +117,8 @@ TEST_F(RedisCommands, APagedStringIsAString) {
   EXPECT_EQ(run({"GET", "l"}), "short");
 }
 
-TEST_F(RedisCommands, HashesHaveALimitBesideOlderMembers) {
-  work_.is_upgraded = false;
-  const std::string half(partition::kValueBytesMax / 2, 'x');
-  EXPECT_EQ(run({"HSET", "h", "a", half}), "1");
-  EXPECT_TRUE(run({"HSET", "h", "b", half}).starts_with("ERR the hash is too large"));
-  EXPECT_EQ(run({"HLEN", "h"}), "1");
-  // Its expiry stays.
+TEST_F(RedisCommands, AHashKeepsItsExpiry) {
+  run({"HSET", "h", "a", "1"});
   run({"PEXPIRE", "h", "5000"});
   run({"HSET", "h", "b", "1"});
   EXPECT_EQ(run({"PTTL", "h"}), "5000");

@@ -104,11 +104,9 @@ TEST_F(RedisStreams, ConsumersDrainAStreamAndProducersDoNot) {
   }
 }
 
-TEST_F(RedisStreams, RefusesLongNamesAndOlderMembers) {
+TEST_F(RedisStreams, RefusesLongNames) {
   const std::string name(collections::kStreamNameBytesMax + 1, 'n');
   EXPECT_TRUE(run("XGROUP CREATE s " + name + " 0 MKSTREAM").starts_with("ERR the name"));
-  db_.is_upgraded = false;
-  EXPECT_TRUE(run("XADD s * f v").starts_with("this cluster does not know streams"));
   EXPECT_EQ(run("EXISTS s"), "0");
 }
 

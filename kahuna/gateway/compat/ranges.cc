@@ -15,7 +15,6 @@ bool is_refusal(const Error& error) {
 
 RangeChange change_failed(const Error& error) {
   if (is_refusal(error)) return {"InvalidInput", error.text};
-  if (error.code == ErrorCode::kVersion) return {"KeyRangeDisabled", error.text};
   if (did_it_happen(error.code) == Happened::kNo) return {"NotLeader", error.text};
   return {.status = "Indeterminate", .reason = error.text, .determinate = false};
 }
@@ -25,12 +24,8 @@ RangeChange change_failed(const Error& error) {
 std::optional<SpaceRanges> list_ranges(Suspend s, Operations& operations,
                                        const std::string& space) {
   const auto survey = operations.survey(s);
-  if (!survey && survey.error().code != ErrorCode::kVersion) return std::nullopt;
+  if (!survey) return std::nullopt;
   SpaceRanges all;
-  if (!survey) {  // an upgrade is under way, and the partitions are as founded
-    if (!space.empty()) all[space] = operations.find_routing(space);
-    return all;
-  }
   const std::string bucket = bucket_of(space), first = partition::positions_of_space(bucket).start;
   Routing::Range before, owner;
   for (const placement::Survey::Partition& each : survey->partitions) {
@@ -133,17 +128,8 @@ Membership::Membership(const node::NodeStatus& status)
 Placements find_placements(Suspend s, Operations& operations, const std::string& self) {
   using Role = Placements::Role;
   const auto survey = operations.survey(s);
-  Placements all;
-  if (!survey) {
-    // During an upgrade the partitions are as founded, and on every member.
-    all.is_known = survey.error().code == ErrorCode::kVersion;
-    if (all.is_known)
-      for (const Routing::Leader& each : operations.find_routing({}).leaders)
-        all.partitions.push_back({.id = each.partition, .generation = 1, .is_hosted = true});
-    all.hosted = std::ssize(all.partitions);
-    return all;
-  }
-  all = {.is_known = true, .factor = survey->factor, .balances = survey->balances};
+  if (!survey) return {};
+  Placements all{.is_known = true, .factor = survey->factor, .balances = survey->balances};
   for (const placement::Survey::Partition& each : survey->partitions) {
     if (!each.id) continue;
     Placements::Partition its{int64_t(each.id.value()), int64_t(each.generation), each.factor};

@@ -176,7 +176,7 @@ NodeId Relay::node_holding(Suspend s, const SessionRef& within) {
   for (const NodeId node : nodes) {
     const std::optional<Held> found = send_call(s, node, FindCall{within});
     if (found && found->type == Type::kGot) return node;
-    if (!found || found->type != Type::kDoesNotExist) likeliest = node;  // such as an older node
+    if (!found || found->type != Type::kDoesNotExist) likeliest = node;  // it may hold the session
   }
   return likeliest;
 }

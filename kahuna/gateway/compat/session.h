@@ -2,8 +2,7 @@
 // (sessions.h) runs its requests one at a time.
 //
 // Writes are buffered until the commit. If all keys are ephemeral and lie in one bucket, they are
-// validated and written in one step. Other ephemeral keys take part in two-phase commit. Below
-// level 12 they are validated before the commit and written after it, so they may change in between.
+// validated and written in one step. Other ephemeral keys take part in two-phase commit.
 #pragma once
 
 #include <map>
@@ -109,7 +108,6 @@ class Session {
   // Checks its writes and locks against the current rights of its user.
   Result<> authorize();
   void end_if_denied();
-  bool ephemeral_reads_hold(Suspend s);
   void forget();
   Type type_of_failure(const Error& error, const Name& name);
   static void put(txn::Attempt& attempt, const std::string& key, const Write& write);
@@ -117,8 +115,6 @@ class Session {
   End try_commit(Suspend s, const std::string& anchor);
   // Returns the anchor of the commit.
   std::string include_ephemeral_keys();
-  // False: some of the writes have failed.
-  bool write_behind(Suspend s);
 
   Cluster& cluster_;
   FailedSessions& failed_sessions_;

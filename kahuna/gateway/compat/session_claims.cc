@@ -34,7 +34,7 @@ void Session::claim_for_retry(Suspend s, const std::string& first_key) {
   if (!first_read_.empty() || !options_.is_optimistic || options_.yields) return;
   const Clock& clock = *cluster_.host.clock;
   const auto failed = failed_sessions_.take_writer(user(), first_key, clock.now());
-  if (!failed || cluster_.service.view().level() < kQueueLevel) return;
+  if (!failed) return;
   // One claim waits for a second. Without its locks the session runs all the same.
   constexpr int kClaimRoundsMax = 5;
   Timestamp age = failed->age;

@@ -4,7 +4,6 @@
 #include "kahuna/gateway/compat/orphans.h"
 #include "kahuna/gateway/compat/session.h"
 #include "kahuna/gateway/compat/session_id.h"
-#include "kahuna/node/api/ephemeral_intents.h"
 #include "kahuna/node/transactions/write_locks.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/txn/limits.h"
@@ -102,7 +101,7 @@ Held Session::lock_positions(Suspend s, const std::string& key, std::string from
 }
 
 bool Session::holds_its_locks(Suspend s) {
-  if (!options_.yields || cluster_.service.view().level() < kRenewalsLevel) return true;
+  if (!options_.yields) return true;
   // It outlives a fiber that is cancelled.
   struct Checks {
     WaitGroup pending;
@@ -256,9 +255,6 @@ End Session::try_commit(Suspend s, const std::string& anchor) {
   pass_durable_writes(s);
   // Ephemeral keys of one bucket alone: they are validated, and all of it happens at once.
   const bool is_ephemeral = first_read_.empty() && anchor.empty() && ephemeral_.size() == 1;
-  const bool is_behind =
-      !is_ephemeral && cluster_.service.view().level() < node::kEphemeralIntentsLevel;
-  if (is_behind && !ephemeral_reads_hold(s)) return outcome(Type::kAborted);
   txn::Attempt& attempt = is_ephemeral ? ephemeral_.begin()->second : *durable_;
   if (is_ephemeral) {
     attempt.took_lock(number_);
@@ -266,7 +262,7 @@ End Session::try_commit(Suspend s, const std::string& anchor) {
   }
   // Another node may ask the anchor about it (orphans.h), also if it writes nothing.
   txn::CommitAs how{.records_outcome = !anchor.empty()};
-  if (!is_ephemeral) how.anchor = is_behind ? anchor_ : include_ephemeral_keys();
+  if (!is_ephemeral) how.anchor = include_ephemeral_keys();
   auto committed = attempt.commit(s, how);
   // The relay would resolve an unknown outcome too (orphans.h), but it lacks the ephemeral writes, and
   // an anchor that the client does not know.
@@ -288,7 +284,6 @@ End Session::try_commit(Suspend s, const std::string& anchor) {
   if (attempt.restart().failures > 0)
     failed_sessions_.add(user(), first_read_, {attempt.restart()}, cluster_.host.clock->now());
   if (!*committed || (*committed)->note == kGivenUp) return outcome(Type::kAborted);
-  if (is_behind && !write_behind(s)) return outcome(Type::kErrored);
   return outcome(Type::kCommitted, (*committed)->version);
 }
 
@@ -297,31 +292,6 @@ std::string Session::include_ephemeral_keys() {
   for (const auto& [name, write] : writes_) put(attempt_for(name), name.second, write);
   for (const auto& [bucket, attempt] : ephemeral_) durable_->include(attempt);
   return anchor_.empty() && !writes_.empty() ? writes_.begin()->first.second : anchor_;
-}
-
-bool Session::ephemeral_reads_hold(Suspend s) {
-  return std::ranges::all_of(ephemeral_, [s](auto& bucket) {
-    const auto checked = bucket.second.commit(s);
-    return checked && checked->has_value();
-  });
-}
-
-// Each bucket at once. If the node dies meanwhile, the remaining writes are lost.
-bool Session::write_behind(Suspend s) {
-  bool are_written = true;
-  std::map<std::string, std::vector<const std::pair<const Name, Write>*>> buckets;
-  for (const auto& write : writes_)
-    if (write.first.first)
-      buckets[std::string(partition::space_of(write.first.second))].push_back(&write);
-  for (const auto& [bucket, its] : buckets) {
-    SessionClient client(cluster_, cluster_.next_operation(), /*ephemeral=*/true);
-    client.pass_locks();
-    txn::Attempt attempt(client, {.one_partition = true});
-    for (const auto* write : its) put(attempt, write->first.second, write->second);
-    const auto committed = attempt.commit(s);
-    are_written &= committed && committed->has_value();
-  }
-  return are_written;
 }
 
 }  // namespace kahuna::gateway::compat

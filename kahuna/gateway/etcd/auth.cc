@@ -213,10 +213,6 @@ void manage_accounts(Call& call) {
       (has_password && fields.bytes(In::kPassword).size() > kAccountTextBytesMax))
     return call.fail(
         {Code::kInvalidArgument, "kahuna: a name or a password has at most 512 bytes"});
-  // Older members would let everybody in.
-  if (call.context.service.view().level() < kAccountsLevel)
-    return call.fail({Code::kFailedPrecondition,
-                      "kahuna: users of a keyspace need this version on all members"});
   if (!has_password) return edit_accounts(call.shared_from_this(), "");
   const auto hashed = adds ? In::kHashedPassword : etcdpb::NewPassword::kHashedPassword;
   if (!fields.bytes(hashed).empty() && fields.bytes(In::kPassword).empty())

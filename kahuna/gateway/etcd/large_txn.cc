@@ -9,10 +9,6 @@
 namespace kahuna::gateway::etcd {
 namespace {
 
-bool has_upload_level(const Call& call) {
-  return call.context.service.view().level() >= kLargeTransactionsLevel;
-}
-
 size_t count_steps(const Step& step) {
   size_t count = 1 + step.compares.size();
   for (const auto* branch : {&step.then, &step.otherwise})
@@ -46,14 +42,12 @@ void continue_upload(Call& call, const std::shared_ptr<TxnUpload>& upload) {
 }  // namespace
 
 bool takes_large_txn(const Call& call) {
-  return call.context.options.takes_large_txns && call.method.run == transact &&
-         has_upload_level(call);
+  return call.context.options.takes_large_txns && call.method.run == transact;
 }
 
 bool needs_upload(const Call& call, const Request& operation) {
   if (operation.step.what != Step::What::kTxn) return false;
-  if (FAULT_POINT(etcd_txn_goes_in_pieces) && has_upload_level(call) && Call::adds_data(operation))
-    return true;
+  if (FAULT_POINT(etcd_txn_goes_in_pieces) && Call::adds_data(operation)) return true;
   return takes_large_txn(call) && (call.request.size() > kChunkBytes ||
                                    count_steps(operation.step) > keyspace::kTxnStepsMax);
 }

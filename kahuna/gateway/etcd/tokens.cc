@@ -27,7 +27,7 @@ access::Credentials credentials_of(const Call& call) {
   return {both->substr(begin, end - begin), both->substr(end + 1)};
 }
 
-// USER:PASSWORD, as older nodes read it. A name with a colon stands between two line breaks instead.
+// USER:PASSWORD. A name with a colon stands between two line breaks instead.
 std::string token_text(const access::Credentials& credentials) {
   const std::string& user = credentials.user;
   return (user.contains(':') ? "\n" + user + "\n" : user + ":") + credentials.secret;

@@ -6,7 +6,6 @@
 
 #include "kahuna/node/api/frontend_api.h"
 #include "kahuna/node/loops/status.h"
-#include "kahuna/text/json.h"
 #include "kahuna/text/writer.h"
 
 namespace kahuna::gateway::operators {
@@ -35,12 +34,7 @@ struct Collection {
 };
 
 std::string with_status(const std::string& name, const std::string& status) {
-  text::Object out;
-  // The status of an older version lists no conditions.
-  if (!status.contains("\"conditions\":"))
-    if (const auto parsed = text::parse_json(status))
-      out.raw("conditions", node::conditions_json(node::conditions_in(*parsed)));
-  return out.text("name", name).raw("status", status).json();
+  return text::Object().text("name", name).raw("status", status).json();
 }
 
 }  // namespace

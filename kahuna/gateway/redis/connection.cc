@@ -288,9 +288,6 @@ void Connection::start(const CountedPtr<Entry>& entry) {
   }
   if (refuses_while_starting(*entry)) return;
   if (answers_as_subscriber(*entry)) return;
-  if (entry->database != 0 && !queued_)
-    if (const Result<> exists = check_database(*entry); !exists)
-      return entry->reply(reply_of(exists.error()));
   if (command->control != Control::kNone) return control(entry);
   if (queued_) return queue(*entry);
   if (command->run_locally) return entry->reply(command->run_locally(entry->args(), client_));
@@ -312,13 +309,6 @@ bool Connection::refuses_while_starting(Entry& entry) {
   if (!uses_keys) return false;
   entry.reply(Reply::error("LOADING this node is still starting; try again in a moment"));
   return true;
-}
-
-Result<> Connection::check_database(const Entry& entry) const {
-  const Command& command = *entry.command;
-  const bool uses_keys =
-      command.keys.first != 0 || command.run || (command.run_in_scope && !command.serves_at_start);
-  return entry.database != 0 && uses_keys ? context_.cluster.is_upgraded() : Result<>();
 }
 
 // Only the first read has begun. The others begin when a round has answered them.
@@ -372,8 +362,7 @@ void Connection::end_round(Outcomes outcomes) {
 
 void Connection::send_request(const CountedPtr<Entry>& entry) {
   node::Request request{.hides_versions = true, .inspects = entry->inspects};
-  if (!make_request(entry->job(), context_.cluster.service.view().level(), request.command))
-    return run_transaction(context_, entry);
+  if (!make_request(entry->job(), request.command)) return run_transaction(context_, entry);
   request.takes_headers = !entry->command->fast_path;
   if (entry->command->writes) {
     entry->operation = context_.cluster.next_operation();
@@ -389,7 +378,7 @@ void Connection::send_request(const CountedPtr<Entry>& entry) {
 void Connection::retry(Entry& entry, Timestamp age) {
   entry.is_retried = true;
   node::Request request{.age = age, .hides_versions = true, .inspects = entry.inspects};
-  CHECK(make_request(entry.job(), context_.cluster.service.view().level(), request.command));
+  CHECK(make_request(entry.job(), request.command));
   request.command.operation = entry.operation;
   if (entry.command->writes && context_.event_setting.needs_events()) add_events(request.command);
   request.again = entry.is_doubtful;

@@ -87,8 +87,6 @@ class Connection final : public http::Protocol, private Sender, private Subscrib
   void start(const CountedPtr<Entry>& entry);
   // True if the node does not serve yet, and the command has its refusal.
   bool refuses_while_starting(Entry& entry);
-  // Fails if the command needs a database that the cluster's level lacks.
-  Result<> check_database(const Entry& entry) const;
   void start_reads(const CountedPtr<Entry>& first);
   void end_round(Outcomes outcomes);
   void send_request(const CountedPtr<Entry>& entry);

@@ -18,9 +18,8 @@ namespace {
 constexpr int kFlushPassesMax = 16;  // FLU2; writers may fill the database meanwhile
 
 Result<> flush_inside(Scope& scope, const std::string& prefix) {
-  // Older members list the keys of other protocols too.
-  const bool checks_marks =
-      prefix.empty() && !scope.context.cluster.is_upgraded(kListingReadsLevel);
+  // Below that level, members list the keys of other protocols too.
+  const bool checks_marks = prefix.empty() && !scope.context.cluster.has_level(kListingReadsLevel);
   std::vector<std::string> names;
   const auto take = [&](const std::string& name) {
     names.push_back(name);
@@ -75,7 +74,7 @@ bool is_beyond_a_transaction(const Error& error) {
 Result<> flush_outside(Args args, Scope& scope, const std::vector<std::string>& prefixes) {
   // It goes on after its client has gone.
   scope.s.charge()->set_abandoned_check({});
-  const bool has_level = scope.context.cluster.is_upgraded(kListingReadsLevel).has_value();
+  const bool has_level = scope.context.cluster.has_level(kListingReadsLevel);
   for (int passes = 0; passes < kFlushPassesMax; ++passes) {
     const auto failed = [&](const Error& error) {
       return fail(passes > 0 ? after_some_deletions(error) : error);
@@ -102,7 +101,6 @@ Result<Reply> flush(Args args, Scope& scope) {
   if (args.size() > 2 ||
       (args.size() == 2 && !is_keyword(args[1], "sync") && !is_keyword(args[1], "async")))
     return syntax_error();
-  RETURN_IF_ERROR(scope.context.cluster.is_upgraded());
   const std::vector<std::string> prefixes =
       is_keyword(args[0], "flushall") ? all_databases()
                                       : std::vector{partition::database_key(scope.database, "")};

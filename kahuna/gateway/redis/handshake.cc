@@ -111,11 +111,6 @@ Reply select(Args args, Client& client) {
   if (!number) return not_an_integer();
   if (*number < 0 || *number >= partition::kDatabases)
     return Reply::error("ERR DB index is out of range");
-  // A starting node does not know the cluster's level, so a connection checks it with each command.
-  const bool checks_level = client.id == 0;
-  if (const Result<> upgraded = client.context.cluster.is_upgraded();
-      checks_level && !upgraded && *number != 0)
-    return reply_of(upgraded.error());
   client.database = static_cast<int>(*number);
   return Reply::ok();
 }
@@ -146,9 +141,7 @@ Reply client(Args args, Client& client) {
   if ((verb == "no-evict" || verb == "no-touch") && rest == 1) {
     const bool is_on = is_keyword(args[2], "on");
     if (!is_on && !is_keyword(args[2], "off")) return syntax_error();
-    // Older members could not read such a client's forwarded commands.
-    const SemanticLevel level = client.context.cluster.service.view().level();
-    if (verb == "no-touch") client.is_no_touch = is_on && level >= partition::kPrefixRetentionLevel;
+    if (verb == "no-touch") client.is_no_touch = is_on;
     return Reply::ok();
   }
   return other_subcommand(

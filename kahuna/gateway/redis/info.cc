@@ -210,7 +210,7 @@ Result<Reply> config_get(Args args, Scope& scope) {
     settings.emplace_back("maxmemory", std::to_string(quota.bytes_max));
     settings.emplace_back("maxmemory-policy", node::policy_name(quota.policy));
   }
-  if (is_wanted("notify-keyspace-events") && context.cluster.is_upgraded()) {
+  if (is_wanted("notify-keyspace-events") && context.cluster.service.view().is_open()) {
     RETURN_IF_ERROR(context.event_setting.read(scope.s));
     settings.emplace_back("notify-keyspace-events", context.event_setting.text());
   }

@@ -61,8 +61,6 @@ Result<Reply> publish(Args args, Scope& scope) {
   if (is_sentinel_channel(args[1]) || args[1].starts_with(kShardPrefix))
     return Reply::error("ERR this channel is reserved");
   const bool is_shard = is_keyword(args[0], "spublish");
-  RETURN_IF_ERROR(scope.context.cluster.is_upgraded(
-      is_shard || args[2].size() > kWholeMessageBytesMax ? kNotificationsLevel : kDatabasesLevel));
   Message message{std::string(is_shard ? kShardPrefix : "").append(args[1]), std::string(args[2])};
   if (!scope.txn) {
     node::FiberPermit permit(scope.context.cluster.service.admission());
@@ -100,8 +98,6 @@ Result<Reply> pubsub(Args args, Scope& scope) {
     return other_subcommand(args, {"CHANNELS [pattern]", "NUMPAT", "NUMSUB [channel ...]",
                                    "SHARDCHANNELS [pattern]", "SHARDNUMSUB [channel ...]"});
   }
-  RETURN_IF_ERROR(
-      scope.context.cluster.is_upgraded(is_shard ? kNotificationsLevel : kDatabasesLevel));
   const std::string answers = scope.context.notices.ask_all(scope.s, notice.bytes);
   std::map<std::string_view, int64_t> subscribers;
   for (Unpacker in(answers); !in.is_at_end();) {

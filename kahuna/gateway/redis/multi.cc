@@ -99,8 +99,6 @@ void Connection::exec(const CountedPtr<Entry>& entry) {
     std::optional<Reply>& reply = queued->replies.emplace_back();
     each->database = client_.database;  // a SELECT may be among them
     each->inspects = client_.inspects(*each->command);
-    if (const Result<> exists = check_database(*each); !exists)
-      return entry->reply(reply_of(exists.error()));
     if (each->command->run_locally) reply = each->command->run_locally(each->args(), client_);
     if (each->command->control == Control::kUnwatch) reply = Reply::ok();
   }
@@ -119,9 +117,7 @@ void Connection::on_state_reply(const Entry& entry, const Reply& reply) {
     has_failed_watch_ = has_failed_watch_ || !queued_;
     return;
   }
-  const bool is_fault_of_node = entry.is_dropped ||
-                                ending_of(reply) == node::Ending::kUnavailable ||
-                                (control == Control::kSubscribe && !context_.cluster.is_upgraded());
+  const bool is_fault_of_node = entry.is_dropped || ending_of(reply) == node::Ending::kUnavailable;
   if (!is_fault_of_node) return;
   leave();
   drops_input_ = true;

@@ -25,7 +25,6 @@ Reply replica_role(const Address& master, const char* link) {
 Result<Reply> sentinel(Args args, Scope& scope) {
   using enum SentinelQuestions::Response;
   ServerContext& context = scope.context;
-  RETURN_IF_ERROR(context.cluster.is_upgraded(kNotificationsLevel));
   const SentinelView view = context.sentinel.view(scope.s);
   if (view.master && (is_keyword(args[1], "replicas") || is_keyword(args[1], "slaves")))
     context.sentinel.notify_replicas(scope.s, view);

@@ -47,7 +47,7 @@ Result<ScriptText> find_script(Scope& scope, const std::string& sha) {
   ServerContext& context = scope.context;
   if (ScriptText text = context.port->scripts.find(sha)) return text;
   if (ScriptText text = context.port->scripts.find(unstored_name(sha))) return text;
-  if (sha.size() != kShaDigits || !context.cluster.is_upgraded()) return nullptr;
+  if (sha.size() != kShaDigits) return nullptr;
   node::Response response = call_beside(
       scope, {.command = {.kind = partition::CommandKind::kGet, .key = script_key(sha)}});
   if (!response.ok()) return fail(std::move(response.error));
@@ -71,22 +71,19 @@ Result<> store_script(Scope& scope, const lua::Script& script, bool is_loaded) {
       context.port->scripts.add(unstored_name(sha), std::string(script.text));
     return {};
   }
-  if (context.cluster.is_upgraded()) {
-    partition::Command put{.key = script_key(sha), .value = std::string(script.text)};
-    if (!is_loaded) {
-      put.kind = partition::kPut;
-      put.body =
-          make_body([](auto& builder) { return keys::CreatePut(builder, kEvaluatedKeptMs); });
-      put.conditions.if_absent = true;
-    }
-    const node::Response response = call_beside(scope, {.command = std::move(put)});
-    // EVAL itself does not need it. To write it again does no harm.
-    if (!response.ok() && !is_loaded) return {};
-    if (!response.ok())
-      return fail(response.error.code == ErrorCode::kUnknown ? ErrorCode::kUnavailable
-                                                             : response.error.code,
-                  response.error.text);
+  partition::Command put{.key = script_key(sha), .value = std::string(script.text)};
+  if (!is_loaded) {
+    put.kind = partition::kPut;
+    put.body = make_body([](auto& builder) { return keys::CreatePut(builder, kEvaluatedKeptMs); });
+    put.conditions.if_absent = true;
   }
+  const node::Response response = call_beside(scope, {.command = std::move(put)});
+  // EVAL itself does not need it. To write it again does no harm.
+  if (!response.ok() && !is_loaded) return {};
+  if (!response.ok())
+    return fail(
+        response.error.code == ErrorCode::kUnknown ? ErrorCode::kUnavailable : response.error.code,
+        response.error.text);
   context.port->scripts.add(sha, std::string(script.text));
   return {};
 }
@@ -249,10 +246,8 @@ Result<Reply> load_script(Scope& scope, std::string_view text) {
 
 Result<Reply> flush_scripts(Scope& scope) {
   ServerContext& context = scope.context;
-  if (context.cluster.is_upgraded()) {
-    RETURN_IF_ERROR(delete_prefix(scope, {script_key("")}, partition::CommandKind::kDelete));
-    context.notices.ask_all(scope.s, make_notice(Notice::kForgetScripts).bytes);
-  }
+  RETURN_IF_ERROR(delete_prefix(scope, {script_key("")}, partition::CommandKind::kDelete));
+  context.notices.ask_all(scope.s, make_notice(Notice::kForgetScripts).bytes);
   context.port->scripts.clear();
   return Reply::ok();
 }

@@ -138,7 +138,6 @@ uint64_t act_as_lock_owner(Call& call, Timestamp age) {
 
 Result<> take_explicit_locks(Call& call, TransactionState& state) {
   ASSIGN_OR_RETURN(txn::ClaimSet wanted, wanted_locks(call.in, state.locks));
-  if (call.backend.service.view().level() < kRenewalsLevel) return {};  // XLK2
   while (!wanted.empty() && state.locks_taken + wanted.size() > txn::kClaimsMax)
     wanted.erase(std::prev(wanted.end()));
   if (wanted.empty()) return {};

@@ -1,9 +1,7 @@
 // The explicit locks of an interactive transaction. Its state lists them, and its age names their
 // owner. So any node can renew them, release them, and commit under them.
 //
-//   XLK1 a read after a lock takes a new snapshot, and the earlier reads keep their times;
-//   XLK2 only a cluster at kRenewalsLevel takes locks, so no older node gets such a state. Below that
-//       level a transaction runs without them, and is just as correct.
+//   XLK1 a read after a lock takes a new snapshot, and the earlier reads keep their times.
 #pragma once
 
 #include "kahuna/gateway/v1/call.h"

@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "kahuna/client/leases.h"
-#include "runtime/level_refusal.h"
 
 namespace kahuna::gateway::v1 {
 namespace {
@@ -78,7 +77,6 @@ struct LeasedKey {
 // Checks all writes, and returns those with a lease.
 Result<std::vector<LeasedKey>> leased_keys_in(Call& call) {
   Pacer pacer(call.s);
-  const SemanticLevel level = call.backend.service.view().level();
   std::vector<LeasedKey> keys;
   for (const std::string_view item : call.in.all("writes")) {
     pacer.spend(work_for({}));
@@ -91,9 +89,6 @@ Result<std::vector<LeasedKey>> leased_keys_in(Call& call) {
     if (!is_commit_only(put)) continue;
     if (put.has("ttl_ms") || (put.flag("keep_ttl") && put.has("lease")))
       return fail(ErrorCode::kInvalid, "ttl_ms, keep_ttl and lease exclude each other");
-    if (level < (put.has("lease") ? kLeasedWritesLevel : kKeptFieldsLevel))
-      return fail(
-          level_refusal("keep_ttl or a lease in a transaction needs this version on all members"));
     if (!put.has("lease")) continue;
     ASSIGN_OR_RETURN(const uint64_t lease, lease_in(put));
     keys.push_back({put.bytes("key"), lease});

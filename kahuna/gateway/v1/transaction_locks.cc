@@ -39,8 +39,7 @@ txn::Restart restart_after(Call& call, txn::ReadSet reads) {
 Result<TransactionState> claim_for_retry(Call& call, TransactionState aborted) {
   constexpr Duration kClaimIntervalMin = Duration::millis(10);
   TransactionState next{.age = aborted.age, .conflicts = aborted.conflicts + 1};
-  const SemanticLevel level = call.backend.service.view().level();
-  if (level < kQueueLevel || (call.in.flag("locks") && level >= kRenewalsLevel)) return next;
+  if (call.in.flag("locks")) return next;
   if (!call.in.flag("queue") && next.conflicts < kConflictsBeforeClaim) return next;
   const txn::Restart restart = restart_after(call, std::move(aborted.reads));
   const Time end = std::min(call.client.settings.deadline, call.now() + NodeClient::kTimeout);

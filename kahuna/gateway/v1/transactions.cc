@@ -80,8 +80,7 @@ Result<TransactionState> state_in(Call& call) {
   ASSIGN_OR_RETURN(TransactionState aborted, states_in(call, retry.all("states")));
   for (auto& [at, ranges] : aborted.earlier) aborted.reads.ranges.merge(ranges);
   const bool is_read_only = aborted.is_read_only || in.flag("read_only");
-  if (aborted.reads.ranges.size() + retry.all("written_keys").size() > txn::kEntryKeysMax &&
-      call.backend.service.view().level() >= kLargeTransactionsLevel)
+  if (aborted.reads.ranges.size() + retry.all("written_keys").size() > txn::kEntryKeysMax)
     return TransactionState{
         .age = aborted.age, .restarts = true, .is_reserved = true, .is_read_only = is_read_only};
   if (!retry.flag("read_only") && !is_read_only) return claim_for_retry(call, std::move(aborted));
@@ -191,8 +190,7 @@ Outcome read_in_transaction(Call& call) {
   ASSIGN_OR_RETURN(TransactionState state, state_in(call));
   state.is_read_only |= in.flag("read_only");
   if (state.is_read_only && (in.flag("locks") || in.has("take_locks"))) return refuse_read_only();
-  const bool queues =
-      in.flag("queue") && !state.is_read_only && call.backend.service.view().level() >= kQueueLevel;
+  const bool queues = in.flag("queue") && !state.is_read_only;
   state.restarts |= queues;
   if (Result<> read = lock_and_read(call, state, queues); !read) {
     if (read.error().reason != Reason::kConflict) return fail(std::move(read.error()));
@@ -210,7 +208,7 @@ Outcome read_in_transaction(Call& call) {
   call.out.text("state", encode(state))
       .flag("queues", queues)
       .flag("holds_locks", state.may_hold_locks || state.is_reserved || state.has_explicit_locks())
-      .flag("renews", renews && call.backend.service.view().level() >= kRenewalsLevel)
+      .flag("renews", renews)
       .flag("has_explicit_locks", state.has_explicit_locks());
   state.reads = {.at = state.reads.at};
   state.locks.clear();
@@ -221,8 +219,7 @@ Outcome read_in_transaction(Call& call) {
 
 Outcome renew(Call& call) {
   ASSIGN_OR_RETURN(const TransactionState state, states_in(call, call.in.all("states")));
-  // An older leader would take the renewal for a claim.
-  if (call.backend.service.view().level() >= kRenewalsLevel) renew_locks(call, state);
+  renew_locks(call, state);
   call.client.await_replies(call.s);
   return {};
 }
@@ -240,11 +237,7 @@ Result<Fences> require_fences(Call& call, txn::Attempt& attempt) {
     const Revision token(fence.number("token"));
     if (lock.empty() || !fence.has("token"))
       return fail(ErrorCode::kInvalid, "a fence needs the lock's name and the token of the hold");
-    std::optional<Revision> newest;
-    if (call.backend.service.view().level() < kFenceLevel) {
-      ASSIGN_OR_RETURN(newest, txn::find_hold(call.s, call.client, lock, token));
-    }
-    attempt.require(lock, token, newest);
+    attempt.require(lock, token, std::nullopt);
     fences.emplace_back(lock, token);
   }
   return fences;

@@ -125,7 +125,7 @@ export function showOverview(summary: Summary): void {
         cell(member.state === 'learner' ? `${state}, learner` : state, status ? '' : 'problem'),
         cell(member.address),
         ...numbers.map((text) => cell(text ?? '–', 'number')),
-        cell(status ? (status.version ?? 'older') : '–'),
+        cell(status?.version ?? '–'),
       );
     }),
   );

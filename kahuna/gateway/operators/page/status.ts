@@ -33,8 +33,8 @@ export interface Status extends Figures {
   name: string;
   node: string;
   serving: boolean;
-  version?: string;
-  conditions?: Condition[];
+  version: string;
+  conditions: Condition[];
   disk_free_bytes?: number;
   disk_total_bytes?: number;
   cluster: string;
@@ -46,7 +46,7 @@ export interface Status extends Figures {
 export interface Summary {
   asked: string;
   bounds_us: number[];
-  nodes: { name: string; error?: string; status?: Status; conditions?: Condition[] }[];
+  nodes: { name: string; error?: string; status?: Status }[];
 }
 
 export function added(all: number[][]): number[] {
@@ -116,9 +116,7 @@ export function alarms(summary: Summary): string[] {
       all.push(`${node.name} does not answer: ${node.error ?? 'no reason is known'}`);
       continue;
     }
-    for (const { condition, scope, text, advice } of node.status.conditions ??
-      node.conditions ??
-      []) {
+    for (const { condition, scope, text, advice } of node.status.conditions) {
       if (scope === 'node') all.push(`${node.name}: ${text}; ${advice}`);
       else if (!shown.has(condition)) all.push(`Cluster: ${text}; ${advice}`);
       shown.add(condition);

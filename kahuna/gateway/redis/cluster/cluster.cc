@@ -2,17 +2,9 @@
 
 #include <string_view>
 
-#include "runtime/level_refusal.h"
 #include "runtime/reason.h"
 
 namespace kahuna::gateway::redis {
-
-Result<> Cluster::is_upgraded(SemanticLevel level) const {
-  if (service.view().level() >= level) return {};
-  return fail(level_refusal(
-      "this cluster does not know this command yet: it will once all of its members run a "
-      "version that does"));
-}
 
 Reply reply_of(const Error& error) {
   if (did_it_happen(error.code) == Happened::kUnknown)

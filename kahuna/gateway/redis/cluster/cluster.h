@@ -32,8 +32,7 @@ class Cluster : public Requests {
   }
 
   Duration timeout() const { return leader_timeout_; }
-  // kVersion: a member lacks that level. The default has databases, collections and messages.
-  Result<> is_upgraded(SemanticLevel level = kDatabasesLevel) const;
+  bool has_level(SemanticLevel level) const { return service.view().level() >= level; }
   // The fiber keeps `owner` alive.
   template <class Body>
   void spawn(const char* name, Body body) {

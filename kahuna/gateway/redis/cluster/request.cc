@@ -66,18 +66,11 @@ bool is_single_read(const Command& command, Args args) {
   return command.keys.first == 1 && (command.keys.last == 1 || args.size() == 2);
 }
 
-bool make_request(const Job& job, SemanticLevel level, partition::Command& request) {
+bool make_request(const Job& job, partition::Command& request) {
   const Command& command = *job.command;
   if (!(command.fast_path ? command.fast_path->encode(job.args, request)
                           : is_single_read(command, job.args)))
     return false;
-  // A put that carries only the mark is a set, which members of every level know.
-  if (level < kDatabasesLevel && request.kind == partition::kPut)
-    if (const auto put = Body<keys::Put>::read(request.body);
-        !(*put)->keep_ttl() && (*put)->ttl_ms() == 0) {
-      request.kind = partition::CommandKind::kSet;
-      request.body.clear();
-    }
   if (!command.fast_path) request.kind = partition::CommandKind::kGet;
   if (!command.fast_path || job.database != 0)
     request.key = partition::database_key(job.database, job.args[1]);

@@ -13,7 +13,7 @@ class Cluster;
 bool is_single_read(const Command& command, Args args);
 
 // False: it needs a transaction.
-bool make_request(const Job& job, SemanticLevel level, partition::Command& request);
+bool make_request(const Job& job, partition::Command& request);
 // The reply for that response. None: the command needs a transaction.
 std::optional<Reply> read_response(const Command& command, Args args, node::Response& response,
                                    Cluster& cluster);

@@ -363,9 +363,7 @@ bool TxnDatabase::only_drains() const {
 }
 
 void TxnDatabase::write_value(std::string_view key, const Slot& slot) {
-  const bool leaves_lease =
-      cluster_.service.view().level() >= kKeptFieldsLevel ? slot.leaves_lease : slot.sets_expiry;
-  if (slot.sets_expiry && leaves_lease)
+  if (slot.sets_expiry && slot.leaves_lease)
     return attempt_.put(key, *slot.value, duration_of(slot.ttl_ms));
   if (slot.sets_expiry)
     return attempt_.put_keeping_lease(key, *slot.value, duration_of(slot.ttl_ms));
@@ -373,10 +371,9 @@ void TxnDatabase::write_value(std::string_view key, const Slot& slot) {
 }
 
 size_t TxnDatabase::write_earlier(std::string_view key, Slot& slot) {
-  const SemanticLevel level = cluster_.service.view().level();
   const bool existed = slot.found && slot.found->state.exists;
   std::optional<std::string> value = std::exchange(slot.removed_value, std::nullopt);
-  if (slot.removes && value && !existed && level >= kQueueLevel) {
+  if (slot.removes && value && !existed) {
     // A removal alone would change nothing that WATCH could notice.
     SOMETIMES(redis_commit_creates_and_deletes_a_key);
     if (partition::is_tree_of(partition::kStringTree, *value) ||
@@ -384,7 +381,7 @@ size_t TxnDatabase::write_earlier(std::string_view key, Slot& slot) {
       value->clear();  // its pages are not written
     attempt_.put(key, *value);
   } else if (slot.value && slot.was_removed && existed && !slot.found->flushable &&
-             level >= kCreatorMarkLevel) {
+             cluster_.has_level(kCreatorMarkLevel)) {
     // A put alone would leave the key to its earlier creator.
     value.reset();
     attempt_.remove(key);
@@ -408,9 +405,7 @@ Result<> TxnDatabase::finish(size_t other_bytes) {
     translate_written(key, slot);
     const size_t size = slot.value ? slot.value->size() : 0;
     if (size > partition::kValueBytesMax)
-      return fail(ErrorCode::kTooLarge,
-                  "this cluster does not know values above 1 MiB yet: it will once all of its "
-                  "members run a version that does");
+      return fail(ErrorCode::kTooLarge, "a value without pages has 1 MiB at most");
     pacer_.spend(kSlotWork + collections::work_of_bytes(size));
     ++keys;
     commit.add(key.size());
@@ -442,15 +437,12 @@ Result<> TxnDatabase::check_size(size_t keys, size_t bytes, size_t entry_bytes, 
                     std::to_string(bytes_max) + " bytes at most; do it in parts (this one has " +
                     std::to_string(keys) + " keys and " + std::to_string(bytes) + " bytes)");
   };
-  const bool has_level = cluster_.service.view().level() >= kLargeTransactionsLevel;
-  if (has_level && (keys > kWrittenKeysMax || bytes > kWrittenBytesMax))
+  if (keys > kWrittenKeysMax || bytes > kWrittenBytesMax)
     return too_large(kWrittenKeysMax, kWrittenBytesMax);
-  if (has_level && !progress_.is_fixed()) return {};
+  if (!progress_.is_fixed()) return {};
   // A commit in pieces would outlast a fixed deadline.
-  if (keys <= txn::kEntryKeysMax && entry_bytes <= txn::kEntryBytesMax &&
-      !(has_level && needs_pieces))
-    return {};
-  needs_more_time_ = has_level;
+  if (keys <= txn::kEntryKeysMax && entry_bytes <= txn::kEntryBytesMax && !needs_pieces) return {};
+  needs_more_time_ = true;
   return too_large(txn::kEntryKeysMax, txn::kEntryBytesMax);
 }
 

@@ -116,10 +116,7 @@ class TxnDatabase final : public Database {
                                       const collections::Siblings& siblings) override;
   void write_page(std::string_view key, collections::PageId id, std::string bytes) override;
   void remove_page(std::string_view key, collections::PageId id) override;
-  bool has_collections() const override;
-  bool has_large_values() const override;
-  bool has_field_expiry() const override;
-  bool has_joined_strings() const override;
+  bool has_joined_strings() const override { return true; }
   bool holds_keys() const override { return holds_keys_; }
   std::vector<std::string> replaced_keys() const override;
   int64_t now_ms() override;
@@ -291,9 +288,7 @@ class NumberedDatabase final : public Database {
   void remove_page(std::string_view key, collections::PageId id) override {
     all_.remove_page(name(key), id);
   }
-  bool has_collections() const override { return all_.has_collections(); }
   bool has_large_values() const override { return all_.has_large_values(); }
-  bool has_field_expiry() const override { return all_.has_field_expiry(); }
   bool has_joined_strings() const override { return all_.has_joined_strings(); }
   bool holds_keys() const override { return all_.holds_keys(); }
   int64_t now_ms() override { return all_.now_ms(); }
@@ -324,7 +319,6 @@ class KeyRecorder : public Database {
   }
   void write_page(std::string_view, collections::PageId, std::string) override {}
   void remove_page(std::string_view, collections::PageId) override {}
-  bool has_collections() const override { return true; }
   bool has_large_values() const override { return false; }  // spares the copies
   uint64_t random() override { return 0; }
 

@@ -7,10 +7,6 @@
 
 namespace kahuna::gateway::redis {
 
-bool TxnDatabase::has_field_expiry() const {
-  return cluster_.service.view().level() >= kFieldExpiryLevel;
-}
-
 // The source of held keys sends the deletions of their fields, too.
 int64_t TxnDatabase::now_ms() {
   if (now_ms_ == 0 && !holds_keys_) now_ms_ = cluster_.wall_ms();

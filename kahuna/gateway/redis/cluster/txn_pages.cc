@@ -51,18 +51,6 @@ bool is_page_current(const txn::Reply& reply) {
 
 }  // namespace
 
-bool TxnDatabase::has_collections() const {
-  return cluster_.is_upgraded().has_value();
-}
-
-bool TxnDatabase::has_large_values() const {
-  return cluster_.service.view().level() >= kLargeValuesLevel;
-}
-
-bool TxnDatabase::has_joined_strings() const {
-  return cluster_.service.view().level() >= kJoinedStringsLevel;
-}
-
 std::vector<collections::PageId> TxnDatabase::pages_to_fetch(
     std::string_view key, collections::PageId id, const collections::Siblings& siblings) {
   std::vector ids{id};

@@ -10,7 +10,7 @@
 namespace kahuna::gateway::redis {
 namespace {
 
-// Added to the database of a packed job, from level 12 on.
+// Added to the database of a packed job.
 constexpr uint64_t kNoTouch = 256;
 
 }  // namespace

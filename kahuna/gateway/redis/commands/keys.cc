@@ -39,9 +39,7 @@ Reply no_such_database() {
 }
 
 Result<Reply> transfer_to_another(Database& db, const Transfer& how) {
-  if (how.to_database < 0 || how.to_database >= partition::kDatabases ||
-      (how.to_database != 0 && !db.has_collections()))
-    return no_such_database();
+  if (how.to_database < 0 || how.to_database >= partition::kDatabases) return no_such_database();
   if (how.to_database == db.number() && how.key == how.to_key)
     return Reply::error("ERR source and destination objects are the same");
   return transfer(db, how);

@@ -26,8 +26,7 @@ Interval interval_of(int64_t first, int64_t last, int64_t size) {
 Result<OpenText> open_to_write(Database& db, std::string_view key) {
   constexpr size_t kTinyPageBytes = 8, kTinyBytesMax = 64;
   ASSIGN_OR_RETURN(OpenText found, open_text(db, key));
-  if (found.exists && found.text.size() <= kTinyBytesMax &&
-      FAULT_POINT(short_string_lies_in_pages) && db.has_large_values())
+  if (found.exists && found.text.size() <= kTinyBytesMax && FAULT_POINT(short_string_lies_in_pages))
     found.text.use_pages(kTinyPageBytes);
   return found;
 }

@@ -290,8 +290,6 @@ void run_blocking(ServerContext& context, CountedPtr<Entry> entry,
   // Without keys a pop only checks its arguments.
   KeyRecorder no_keys;
   Result<Reply> nothing = read ? Reply::nil() : entry->command->run(entry->args(), no_keys);
-  if (const Result<> upgraded = context.cluster.is_upgraded(); !upgraded)
-    return entry->reply(reply_of(upgraded.error()));
   if (!nothing || !is_nil(*nothing))
     return entry->reply(nothing ? *nothing : reply_of(nothing.error()));
   context.cluster.spawn("redis blocking", [&context, read, entry = std::move(entry),

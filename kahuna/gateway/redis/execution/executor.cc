@@ -94,9 +94,7 @@ Result<Outcome> forward(Suspend s, ServerContext& context, const Unit& unit, con
       .limit = static_cast<uint32_t>(unit.jobs.size())};  // for admission
   if (request.command.key.empty() || request.command.value.size() > kSentBytesMax)
     return execute(s, context, unit);
-  const auto& view = cluster.service.view();
-  const NodeId origin =
-      unit.is_pipeline && view.level() >= kLargeValuesLevel ? view.self() : NodeId();
+  const NodeId origin = unit.is_pipeline ? cluster.service.view().self() : NodeId();
   Packer body;
   body.number(origin.value()).number(may_move ? 1 : 0).number(unit.is_divisible ? 1 : 0);
   if (std::ranges::any_of(unit.jobs, &Job::continues))
@@ -129,7 +127,7 @@ Result<Outcome> run_unit_at_leader(Suspend s, ServerContext& context, const Unit
   if (unit.has_turn) return execute(s, context, unit);
   const UnitSize size = unit_size(unit);
   if ((unit.is_pipeline && key.empty()) || size.args > kForwardedArgsMax ||
-      size.bytes > kSentBytesMax || !context.cluster.is_upgraded())
+      size.bytes > kSentBytesMax)
     return execute(s, context, unit);
   node::Runner& runner = context.cluster.service.runner();
   const std::vector<std::string> written = written_keys(unit);
@@ -223,9 +221,6 @@ void Executor::serve(node::Call&& call) {
           pending->charge.take(kUnitBytes + (kUnitCopies * request.command.value.size()));
       !taken)
     return pending->call.done({.error = std::move(taken.error())});
-  // The node of the client knows of the new level before this one does.
-  if (!cluster.is_upgraded())
-    return pending->call.done({.error = {ErrorCode::kUnavailable, "the leader is being upgraded"}});
   if (!unpack(request.command.value, context_.commands, pending->unit, pending->args))
     return pending->call.done({.error = {ErrorCode::kVersion, "the commands are malformed"}});
   // A pop with an age was admitted in an earlier round.

@@ -107,7 +107,6 @@ Result<follow::Response> FollowServer::respond(Suspend s, const follow::Request&
                                                std::string value) {
   using enum follow::Verb;
   Cluster& cluster = context_.cluster;
-  RETURN_IF_ERROR(cluster.is_upgraded(kHeldKeysLevel));
   RETURN_IF_ERROR(await_time_of_day(s, context_));
   if (request.upload != 0) {
     ASSIGN_OR_RETURN(const bool is_whole, add_part(request, value));
@@ -120,7 +119,7 @@ Result<follow::Response> FollowServer::respond(Suspend s, const follow::Request&
   RETURN_IF_ERROR(s.charge()->take(
       value.size() + (kFollowedCopies * std::min(value.size(), follow::kPartBytesMax))));
   FollowUnit unit(context_.commands, request, cluster.wall_ms(),
-                  cluster.service.view().level() >= kImportEpochLevel);
+                  cluster.has_level(kImportEpochLevel));
   if (!follow::is_walk(request.verb)) {
     auto commands = follow::unpack_commands(value);
     if (!commands) return malformed_follow_request();

@@ -24,7 +24,7 @@ struct ListingAttempt {
 namespace {
 
 bool validates_listings(const Scope& scope) {
-  return scope.context.cluster.service.view().level() >= kListingReadsLevel;
+  return scope.context.cluster.has_level(kListingReadsLevel);
 }
 
 // Null: no commit validates the scope's listings. Each request of a listing calls it.

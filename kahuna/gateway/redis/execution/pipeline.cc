@@ -197,8 +197,7 @@ class Run {
   void send_request(Batch one) {
     Entry& entry = *one.front().entry;
     node::Request request{.hides_versions = true, .inspects = entry.inspects};
-    if (!make_request(entry.job(), context_.cluster.service.view().level(), request.command))
-      return execute_step(one);
+    if (!make_request(entry.job(), request.command)) return execute_step(one);
     if (context_.event_setting.needs_events()) add_events(request.command);
     node::Response response = context_.cluster.call(s_, std::move(request));
     const std::optional<Reply> reply = reply_to(entry, response);

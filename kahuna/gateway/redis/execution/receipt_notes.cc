@@ -38,9 +38,7 @@ std::string make_note(ServerContext& context, const Outcome& outcome, NodeId ori
       std::string(kKeptElsewhere) +
       Packer().number(context.cluster.service.view().self().value()).number(id).bytes;
   // A commit without room for the outcome stores only the summary.
-  if (packed.size() <= partition::kLongReplyBytesMax &&
-      context.cluster.service.view().level() >= kKeptRepliesLevel)
-    note = partition::note_for(packed, note);
+  if (packed.size() <= partition::kLongReplyBytesMax) note = partition::note_for(packed, note);
   context.port->outcomes.add(id, std::move(packed));
   return note;
 }

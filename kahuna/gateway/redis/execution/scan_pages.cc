@@ -111,12 +111,10 @@ Result<NamePage> scan_page(Scope& scope, const std::string& prefix, const std::s
     for (std::string* field : {&walk.first, &walk.start, &walk.end, &walk.from}) *field = in.text();
     return continue_walk(scope, prefix, std::move(walk), count);
   }
-  // Older nodes would take the place of a walk for a name.
-  const node::NodeView& view = scope.context.cluster.service.view();
-  if (place.empty() || scope.txn || count > kWalkedCountMax || view.level() < kNotificationsLevel)
+  if (place.empty() || scope.txn || count > kWalkedCountMax)
     return list_page(scope, {prefix}, place, count);
   walk.first = place;
-  walk.enter(*view.map(), partition::position_of_hash(0));
+  walk.enter(*scope.context.cluster.service.view().map(), partition::position_of_hash(0));
   return continue_walk(scope, prefix, std::move(walk), count);
 }
 

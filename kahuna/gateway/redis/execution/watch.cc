@@ -95,7 +95,7 @@ Result<std::vector<Watched>> watch(Suspend s, ServerContext& context, Watcher& w
   sender.charge = std::make_shared<MemoryCharge>(
       make_counted<MemoryAccount>(cluster.service.budget(), MemoryAccount::Kind::kSignedIn));
   sender.charge->set_abandoned_check([client = s.charge()] { return client->is_abandoned(); });
-  if (!watcher.turn && cluster.is_upgraded(kQueueLevel))
+  if (!watcher.turn)
     if (auto turn = context.port->turns.take(names, watcher.has_lost, cluster.host.clock->now())) {
       watcher.has_lost = false;
       if (!turn->is_own || watcher.failures.count == 0)

@@ -53,7 +53,6 @@ bool EventSetting::needs_events_at_renewal() {
 }
 
 Result<> EventSetting::read(Suspend s) {
-  RETURN_IF_ERROR(cluster_.is_upgraded());
   const Time began = cluster_.host.clock->now();
   const node::Response response = cluster_.call(
       s, {.command = {.kind = partition::CommandKind::kGet, .key = events_setting_key()}});
@@ -65,7 +64,6 @@ Result<> EventSetting::read(Suspend s) {
 }
 
 Result<> EventSetting::write(Suspend s, const std::string& text) {
-  RETURN_IF_ERROR(cluster_.is_upgraded());
   const node::Response response =
       cluster_.call(s, {.command = {.key = events_setting_key(), .value = text}});
   if (!response.ok()) return fail(response.error);

@@ -57,11 +57,8 @@ bool KeyEvents::begin(Suspend s, Time until) {
 void KeyEvents::watch(Suspend s) {
   std::map<uint64_t, uint64_t> positions;
   uint64_t from = 0;
-  const auto wants_puts = [this] {
-    return setting_.sends('$') && cluster_.is_upgraded(kNotificationsLevel);
-  };
   while (subscriptions + beginning_ > 0) {
-    const bool has_puts = wants_puts();
+    const bool has_puts = setting_.sends('$');
     const std::string body = make_body([&](auto& builder) {
       std::vector<watch::Position> list;
       list.reserve(positions.size());
@@ -78,7 +75,7 @@ void KeyEvents::watch(Suspend s) {
       s.sleep_until(cluster_.host.clock->now() + kEventsRetry);
       continue;
     }
-    if (!has_puts && wants_puts()) continue;  // its positions may lie behind puts
+    if (!has_puts && setting_.sends('$')) continue;  // its positions may lie behind puts
     is_watching_ = !(*events)->compacted();
     if (!is_watching_) {
       subscribers_.disconnect_all();

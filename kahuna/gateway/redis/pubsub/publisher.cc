@@ -38,8 +38,7 @@ void Publisher::drain(Suspend s) {
     const Message& next = waiting_.front()->messages[waiting_.front()->receivers.size()];
     if (next.text.size() > kWholeMessageBytesMax)
       send_in_parts(s, next, kMessagePartBytes);
-    else if (next.text.size() > 1 && FAULT_POINT(redis_short_message_has_parts) &&
-             cluster_.is_upgraded(kNotificationsLevel))
+    else if (next.text.size() > 1 && FAULT_POINT(redis_short_message_has_parts))
       send_in_parts(s, next, next.text.size() / 2);
     else
       send_batch(s);
@@ -100,8 +99,7 @@ Packer Publisher::begin_batch(Notice kind) {
     const std::vector<NodeId> members = view.members();
     std::erase_if(lagging, [&](NodeId node) { return std::ranges::count(members, node) == 0; });
   }
-  if (kind == Notice::kMessages && !lagging.empty() && view.level() >= kGapNoticeLevel)
-    kind = Notice::kMessagesAfterGap;
+  if (kind == Notice::kMessages && !lagging.empty()) kind = Notice::kMessagesAfterGap;
   Packer notice = make_notice(kind);
   if (kind != Notice::kMessages) {
     notice.number(lagging.size());

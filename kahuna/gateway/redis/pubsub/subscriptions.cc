@@ -44,7 +44,6 @@ Subscriptions::Subscriptions(Cluster& cluster, Notices& notices, Notices::Loops&
 }
 
 Result<> Subscriptions::prepare(Suspend s, bool wants_events) {
-  RETURN_IF_ERROR(cluster_.is_upgraded());
   const Time until = cluster_.deadline();
   ++preparing_;
   if (!std::exchange(is_monitoring_, true))

@@ -41,7 +41,7 @@ SentinelMonitor::SentinelMonitor(Cluster& cluster, Notices& notices, Subscriptio
     if (in.number() != 0) wake();
     const SentinelOptions own = options();
     out.text(own.advertise.host).number(own.advertise.port);
-    // Each loop adds its answer, and older nodes read only the first address.
+    // Each loop adds its answer. The second address is that of the Sentinel.
     const Address& sentinel = own.own_advertise.port != 0 ? own.own_advertise : own.advertise;
     out.text(sentinel.host).number(sentinel.port);
   };
@@ -208,7 +208,6 @@ bool SentinelMonitor::promote(Suspend s, NodeId node, const Master& master) {
 }
 
 bool SentinelMonitor::write_master(Suspend s, const Master& master) {
-  if (cluster_.service.view().level() < kNotificationsLevel) return false;
   node::Request request = master_request();
   request.command.body = Packer()
                              .number(master.node.value())
