@@ -17,7 +17,7 @@ constexpr std::string_view kKey = "key";
 
 // Empty: the value is damaged, unsupported or without elements.
 std::string build_and_dump(const std::function<Result<>(Sink&)>& read) {
-  importer::PageStore pages(kCurrentSemanticLevel, 1);
+  importer::PageStore pages(1);
   Builder builder(pages, kKey, {.now_ms = 1, .persists_fields = true, .unsaved_bytes_max = 20'000});
   if (!read(builder)) return "";
   const auto value = builder.finish();

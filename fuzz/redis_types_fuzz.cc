@@ -51,7 +51,6 @@ struct BoundedDatabase final : Database {
   void remove_page(std::string_view key, collections::PageId id) override {
     pages.erase({std::string(key), id});
   }
-  bool has_collections() const override { return true; }
   uint64_t random() override { return ++draws; }
   int64_t now_ms() override { return time_ms; }
 

@@ -9,7 +9,6 @@
 #include "kahuna/collections/format.h"
 #include "kahuna/collections/paged_string.h"
 #include "kahuna/partition/format/hidden_keys.h"
-#include "runtime/level_refusal.h"
 
 namespace kahuna::collections {
 namespace {
@@ -130,10 +129,8 @@ Result<Collection> Collection::open(Storage& storage, std::string_view key, Type
   return collection;
 }
 
-// Without large transactions, more pages would lower the limit of a command.
 size_t Collection::leaf_bytes_for(const Root& root, size_t entries) const {
-  if (type_ != Type::kSortedSet || root.height < 2 || !pages_.storage().has_large_values())
-    return kPageBytes;
+  if (type_ != Type::kSortedSet || root.height < 2) return kPageBytes;
   return std::clamp<size_t>(root.leaf_bytes * entries / (size_ + 1), kPageBytes / 4, kPageBytes);
 }
 
@@ -430,29 +427,17 @@ Result<uint64_t> Collection::rank(double score, std::string_view name) {
 Result<std::string> Collection::save() {
   if (size() == 0) return std::string();
   const bool is_stored_tree = pages_.tree().has_value();
-  const bool may_have_pages = is_stored_tree || pages_.storage().has_collections();
-  if (type_ != Type::kHash && !pages_.storage().has_collections())
-    return fail(level_refusal(
-        "this cluster does not know lists, sets and sorted sets yet: it will once all of "
-        "its members run a version that does"));
   RETURN_IF_ERROR(erase_some_expired());
   if (has_deadlines()) return save_tree();
   if (!is_flat_) {
     // A stored tree must shrink to half of the limit, so that it does not change form often.
     const uint64_t bytes_max = is_stored_tree ? kFlatBytesMax / 2 : 4 * kFlatBytesMax;
-    if (may_have_pages && (roots_[0].leaf_bytes > bytes_max || size_ > bytes_max))
-      return save_tree();
+    if (roots_[0].leaf_bytes > bytes_max || size_ > bytes_max) return save_tree();
     RETURN_IF_ERROR(make_flat());
   }
   std::string flat = write_flat(type_, flat_);
   if (flat.size() <= kFlatBytesMax) return flat;
   const bool may_stay_flat = type_ == Type::kHash && flat.size() <= kStoredBytesMax;
-  if (!may_have_pages) {
-    if (may_stay_flat) return flat;
-    return fail(ErrorCode::kTooLarge, "the hash is too large: " + std::to_string(flat.size()) +
-                                          " bytes with its fields, at most " +
-                                          std::to_string(kStoredBytesMax));
-  }
   RETURN_IF_ERROR(make_tree());
   // Every page repeats the key. A large flat hash with a long key must remain writable.
   if (may_stay_flat && pages_.dirty_bytes() > kRewrittenBytesMax) return flat;

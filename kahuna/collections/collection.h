@@ -115,7 +115,7 @@ class Collection {
   Result<uint64_t> scan(uint64_t cursor, uint64_t count, const Visit& visit);
 
   // --- For hashes ---
-  // The field exists. 0 removes its deadline. kVersion without Storage::has_field_expiry().
+  // The field exists. 0 removes its deadline.
   Result<> set_deadline(std::string_view name, int64_t expires_ms);
   // Some field has expired, and the rank counts those, too. False: its field is one of them.
   Result<bool> visit_unless_expired(uint64_t rank, const Visit& visit);
@@ -132,8 +132,7 @@ class Collection {
   Result<uint64_t> rank(double score, std::string_view name);
 
   // Writes the changed pages, and returns the value that the caller must then give the key. Empty:
-  // the caller must remove the key. Without Storage::has_collections() only a flat hash can be
-  // saved (else kVersion), of up to kStoredBytesMax (else kTooLarge).
+  // the caller must remove the key.
   Result<std::string> save();
 
  private:

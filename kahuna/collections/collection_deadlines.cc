@@ -2,7 +2,6 @@
 #include "kahuna/collections/collection.h"
 #include "kahuna/collections/encoding.h"
 #include "kahuna/collections/format.h"
-#include "runtime/level_refusal.h"
 #include "runtime/probe.h"
 
 namespace kahuna::collections {
@@ -24,10 +23,6 @@ Result<bool> Collection::add_deadline(Element& element) {
 
 Result<> Collection::set_deadline(std::string_view name, int64_t expires_ms) {
   if (expires_ms == 0 && !has_deadlines()) return {};
-  if (!pages_.storage().has_field_expiry())
-    return fail(level_refusal(
-        "this cluster does not know the expiry of fields yet: it will once all of its members run "
-        "a version that does"));
   if (is_flat_) RETURN_IF_ERROR(make_tree());
   ASSIGN_OR_RETURN(const int64_t before, deadlines().find(name));
   expires_ms = std::clamp<int64_t>(expires_ms, 0, kFieldDeadlineMsMax);

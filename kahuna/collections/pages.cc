@@ -77,8 +77,6 @@ Result<std::string_view> Pages::join_parts(uint64_t number) {
 Result<> Pages::cut_into_parts(std::string& node, size_t part_bytes,
                                std::map<uint64_t, std::string>& pages) {
   if (node.size() > kNodeBytesMax) return damaged();
-  if (!storage_->has_large_values())
-    return fail(ErrorCode::kTooLarge, "this cluster does not know elements above 1 MiB yet");
   std::string list(kPartsBegin);
   append_varint(list, node.size());
   for (size_t at = 0; at < node.size(); at += part_bytes) {
@@ -136,8 +134,7 @@ Result<> Pages::flush() {
   for (auto& [number, bytes] : dirty_) {
     if (bytes.size() > kStoredBytesMax)
       RETURN_IF_ERROR(cut_into_parts(bytes, kPartBytes, parts));
-    else if (!bytes.empty() && FAULT_POINT(small_node_lies_in_parts) &&
-             storage_->has_large_values())
+    else if (!bytes.empty() && FAULT_POINT(small_node_lies_in_parts))
       RETURN_IF_ERROR(cut_into_parts(bytes, (bytes.size() / 2) + 1, parts));
   }
   for (auto& [number, bytes] : parts) dirty_[number] = std::move(bytes);

@@ -46,12 +46,8 @@ class Storage {
   // `bytes` is not empty, and has at most partition::kValueBytesMax.
   virtual void write_page(std::string_view key, PageId id, std::string bytes) = 0;
   virtual void remove_page(std::string_view key, PageId id) = 0;
-  // False: an older member could not read pages, lists, sets or sorted sets.
-  virtual bool has_collections() const = 0;
-  // False: an older member could not read strings and elements above 1 MiB.
-  virtual bool has_large_values() const { return has_collections(); }
-  // False: an older member could not read a hash whose fields expire.
-  virtual bool has_field_expiry() const { return has_large_values(); }
+  // False: strings and elements above 1 MiB get no pages. For a storage that drops its writes.
+  virtual bool has_large_values() const { return true; }
   // False: the clients of other protocols would read the header of a paged string below 1 MiB.
   virtual bool has_joined_strings() const { return false; }
   // Fields that expire by this time are absent. Constant during a command. 0: none is.

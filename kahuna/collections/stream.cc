@@ -4,8 +4,6 @@
 #include <array>
 
 #include "kahuna/collections/encoding.h"
-#include "runtime/level_refusal.h"
-#include "runtime/levels.h"
 
 namespace kahuna::collections {
 namespace {
@@ -152,11 +150,6 @@ Result<> Stream::find_first_id() {
 }
 
 Result<std::string> Stream::save() {
-  static_assert(kStreamsLevel == kLargeValuesLevel);
-  if (!exists() && !pages_.storage().has_large_values())
-    return fail(level_refusal(
-        "this cluster does not know streams yet: it will once all of its members run a "
-        "version that does"));
   RETURN_IF_ERROR(pages_.flush());
   header_.tree = *pages_.tree();
   header_.next_page = pages_.next();

@@ -76,7 +76,6 @@ class Stream {
   Result<> erase_oldest(uint64_t count);
 
   // Writes the changed pages, and returns the value that the caller must then give the key.
-  // kVersion: the stream is new, and an older member could not read it.
   Result<std::string> save();
 
  private:

@@ -27,7 +27,7 @@ Result<> Applier::clear() {
 }
 
 Result<> Applier::load(rdb::Source snapshot, importer::Scratch& scratch) {
-  importer::PageStore pages(kHeldKeysLevel, target_.client().draw(), &scratch);
+  importer::PageStore pages(target_.client().draw(), &scratch);
   importer::WriteOptions writes = options_.writes;
   writes.from_redis = true;
   writes.import_epoch = state_.epoch;

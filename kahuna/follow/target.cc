@@ -38,9 +38,8 @@ Result<Response> Target::try_call(const Request& request, std::string_view value
   if (request.verb != Verb::kRead) sent.waits = kBatchTime;
   Result<client::Reply> reply = await<Result<client::Reply>>(
       s_, [&](auto done) { client_.ask(std::move(sent), std::move(done)); });
-  if (!reply &&
-      (reply.error().code == ErrorCode::kVersion || reply.error().reason == Reason::kUnknownKind))
-    reply.error().text += "; this import needs level 12, and --redis on all nodes";
+  if (!reply && reply.error().code == ErrorCode::kVersion)
+    reply.error().text += "; this import needs --redis on all nodes";
   RETURN_IF_ERROR(reply);
   std::optional<Response> response = decode_response(reply->body);
   if (!response) return fail(ErrorCode::kVersion, "the cluster's response is malformed");

@@ -7,7 +7,6 @@
 #include <string>
 
 #include "kahuna/collections/storage.h"
-#include "runtime/levels.h"
 
 namespace kahuna::importer {
 
@@ -35,10 +34,9 @@ class PageStore final : public collections::Storage, public Pages {
 
   // Trees get their ids from `first_tree` on, which must be random. Without `scratch`, all pages
   // stay in memory.
-  PageStore(SemanticLevel level, uint64_t first_tree, Scratch* scratch = nullptr,
-            size_t memory_bytes = kMemoryBytes)
-      : level_(level),
-        next_tree_(first_tree),
+  explicit PageStore(uint64_t first_tree, Scratch* scratch = nullptr,
+                     size_t memory_bytes = kMemoryBytes)
+      : next_tree_(first_tree),
         scratch_(scratch),
         memory_bytes_(scratch ? memory_bytes : SIZE_MAX) {}
 
@@ -48,9 +46,6 @@ class PageStore final : public collections::Storage, public Pages {
   void remove_page(std::string_view key, collections::PageId id) override {
     write_page(key, id, {});
   }
-  bool has_collections() const override { return level_ >= kDatabasesLevel; }
-  bool has_large_values() const override { return level_ >= kLargeValuesLevel; }
-  bool has_field_expiry() const override { return level_ >= kFieldExpiryLevel; }
   uint64_t random() override { return next_tree_++; }
 
   Result<Page> first_from(uint64_t number) override;
@@ -65,7 +60,6 @@ class PageStore final : public collections::Storage, public Pages {
     uint32_t size = 0, capacity = 0;
   };
 
-  const SemanticLevel level_;
   uint64_t next_tree_;
   Scratch* const scratch_;
   const size_t memory_bytes_;

@@ -25,9 +25,8 @@ Result<bool> pass_on(rdb::FileReader& file, const rdb::Record& record, const Rdb
   const Result<std::string> name = stored_name(record);
   if (!name) return leave_out(name.error());
   job.pages.clear();
-  rdb::Builder builder(
-      job.pages, *name,
-      {job.holds_keys ? 0 : now_ms, record.expires_ms, job.persists_fields, job.unsaved_bytes_max});
+  rdb::Builder builder(job.pages, *name,
+                       {job.holds_keys ? 0 : now_ms, job.persists_fields, job.unsaved_bytes_max});
   RETURN_IF_ERROR(file.read_value(builder));
   Result<std::optional<std::string>> value = builder.finish();
   if (!value) return leave_out(value.error());
@@ -49,8 +48,8 @@ Result<std::string> stored_name(const rdb::Record& record) {
   if (record.kind == kModuleData) return fail(ErrorCode::kInvalid, "Kahuna has no modules");
   if (record.database >= uint64_t{partition::kDatabases})
     return fail(ErrorCode::kInvalid, "Kahuna has the databases 0 to 15");
-  // The first level knows no hidden names, so a key cannot pass for a page or another database's.
-  RETURN_IF_ERROR(partition::validate_key(record.name, kFirstSemanticLevel));
+  // With a hidden name, a key could pass for a page or another database's.
+  RETURN_IF_ERROR(partition::validate_plain_key(record.name));
   return partition::database_key(static_cast<int>(record.database), record.name);
 }
 

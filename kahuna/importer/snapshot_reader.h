@@ -42,7 +42,6 @@ class SnapshotReader final : private collections::Storage {
   Result<std::string_view> read_page(std::string_view key, collections::PageId id) override;
   void write_page(std::string_view, collections::PageId, std::string) override {}
   void remove_page(std::string_view, collections::PageId) override {}
-  bool has_collections() const override { return true; }
   int64_t now_ms() override { return now_ms_; }
   uint64_t random() override { return 0; }
 

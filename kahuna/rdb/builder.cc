@@ -9,12 +9,7 @@ void Builder::on_element(collections::Type type, const collections::Element& ele
                          int64_t expires_ms) {
   if (!status_ || expires_ms <= options_.now_ms) return;
   collections::Element kept = element;
-  if (expires_ms != kNever && !options_.persists_fields) {
-    if (storage_.has_field_expiry())
-      kept.expires_ms = expires_ms;
-    else if (expires_ms < options_.expires_ms)
-      return on_unsupported("single fields of the hash expire, which needs level 12");
-  }
+  if (expires_ms != kNever && !options_.persists_fields) kept.expires_ms = expires_ms;
   status_ = type == collections::Type::kString ? set_string(kept.name) : add_element(type, kept);
 }
 

@@ -14,7 +14,6 @@ namespace kahuna::rdb {
 
 struct BuildOptions {
   int64_t now_ms = 0;
-  int64_t expires_ms = kNever;   // of the key
   bool persists_fields = false;  // fields lose their deadlines
   size_t unsaved_bytes_max = SIZE_MAX;
 };
@@ -52,8 +51,7 @@ class Builder : public Sink {
 
 // Whether an error of finish() says why Kahuna cannot hold the value.
 inline bool is_unsupported(const Error& error) {
-  using enum ErrorCode;
-  return error.code == kInvalid || error.code == kTooLarge || error.code == kVersion;
+  return error.code == ErrorCode::kInvalid || error.code == ErrorCode::kTooLarge;
 }
 
 }  // namespace kahuna::rdb

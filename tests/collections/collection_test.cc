@@ -9,6 +9,7 @@
 #include <tuple>
 #include <vector>
 
+#include "kahuna/collections/encoding.h"
 #include "kahuna/collections/format.h"
 #include "kahuna/collections/paged_string.h"
 #include "runtime/check.h"
@@ -41,7 +42,6 @@ struct StoredKey final : Storage {
     ++writes;
     pages.erase(id);
   }
-  bool has_collections() const override { return is_upgraded; }
   uint64_t random() override { return ++draws; }
 
   Collection open() {
@@ -71,7 +71,6 @@ struct StoredKey final : Storage {
   std::set<PageId> read;  // since open()
   size_t writes = 0;      // likewise
   uint64_t draws = 0;
-  bool is_upgraded = true;
 };
 
 // Applies random operations to a collection and to a vector in the order of items().
@@ -367,22 +366,20 @@ TEST(Collection, KeepsTheFormatOfReleasedHashes) {
   EXPECT_EQ(key.value, released);
 }
 
-TEST(Collection, HashStaysFlatUntilTheClusterIsUpgraded) {
-  StoredKey key(Type::kHash);
-  key.is_upgraded = false;
-  key.fill(500);
-  EXPECT_TRUE(key.value.starts_with(kHashBegin) && key.pages.empty());
-  const std::vector<Item> items = key.open().items().value();
-  key.is_upgraded = true;
+TEST(Collection, ALargeFlatHashGetsPagesWithItsNextWrite) {
+  StoredKey paged(Type::kHash), key(Type::kHash);
+  paged.fill(500);
+  const std::vector<Item> items = paged.open().items().value();
+  key.value = kHashBegin;
+  for (const Item& item : items)
+    for (const std::string& text : {item.name, item.value}) {
+      add_little_endian(key.value, text.size(), 4);
+      key.value += text;
+    }
+  EXPECT_TRUE(key.open().items().value() == items);
   key.fill(1);
   EXPECT_FALSE(key.pages.empty());
   EXPECT_TRUE(key.open().items().value() == items);
-
-  StoredKey list(Type::kList);
-  list.is_upgraded = false;
-  Collection collection = list.open();
-  ASSERT_TRUE(collection.put({.name = "a"}));
-  EXPECT_EQ(collection.save().error().code, ErrorCode::kVersion);
 }
 
 }  // namespace

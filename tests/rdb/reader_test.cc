@@ -25,13 +25,12 @@ std::string file_of(const std::string& body) {
 }
 
 // The dump of the first key, or the error.
-std::string first_value(const std::string& body, BuildOptions options = {},
-                        SemanticLevel level = kCurrentSemanticLevel) {
+std::string first_value(const std::string& body, BuildOptions options = {}) {
   const std::string bytes = file_of(body);
   if (const auto checked = importer::check_rdb(source_of(bytes)); !checked)
     return checked.error().text;
   FileReader file(source_of(bytes));
-  importer::PageStore pages(level, 1);
+  importer::PageStore pages(1);
   Builder builder(pages, "k", options);
   EXPECT_TRUE(file.next() && file.read_value(builder));
   const auto value = builder.finish();
@@ -79,26 +78,22 @@ TEST(RdbReader, RefusesEveryCutAndEveryChangedByte) {
   }
 }
 
-TEST(RdbBuilder, KeepsTheDeadlinesOfFieldsFromTheirLevelOn) {
+TEST(RdbBuilder, KeepsTheDeadlinesOfFields) {
   const std::string hash = "\30\1k\144\0\0\0\0\0\0\0\2\0\1a\1v\1\1b\1v"s;  // b expires at 100
   const std::string both = dumped(Type::kHash, {{"a", "v"}, {"b", "v"}});
   EXPECT_EQ(first_value(hash, {.now_ms = 99}),
             dumped(Type::kHash, {{"a", "v"}, {"b", "v", 0, 100}}));
-  EXPECT_EQ(first_value(hash, {.now_ms = 99}, kLargeValuesLevel),
-            "single fields of the hash expire, which needs level 12");
   EXPECT_EQ(first_value(hash, {.now_ms = 100}), dumped(Type::kHash, {{"a", "v"}}));
-  EXPECT_EQ(first_value(hash, {.expires_ms = 100}, kLargeValuesLevel), both);
   EXPECT_EQ(first_value(hash, {.persists_fields = true}), both);
 }
 
-TEST(RdbBuilder, WritesNoFormThatAnOlderMemberCannotRead) {
+TEST(RdbBuilder, KeepsLargeValuesAndEmptyStreams) {
   const std::string text(size_t{2} << 20, 'x');
   for (const std::string& dump : {dumped(Type::kString, {{text}}), dumped(Type::kList, {{text}}),
                                   write_dump(collections::WholeStream())}) {
     const std::string body =
         dump.substr(0, dump.size() - kVersionBytes - kChecksumBytes).insert(1, "\1k");
     EXPECT_TRUE(first_value(body) == dump);
-    EXPECT_FALSE(first_value(body, {}, kQueueLevel) == dump);
   }
 }
 
