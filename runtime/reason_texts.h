@@ -1,5 +1,5 @@
 // The only place where an error's text decides anything (tests/lint/error_texts.py). Two sources
-// have a text and no reason: the replies that partitions store, and nodes before 0.5.0.
+// have a text and no reason: the replies that partitions store, and a refused handshake.
 #pragma once
 
 #include <string_view>
@@ -20,7 +20,7 @@ inline constexpr std::string_view kReplacedImporterText = "another 'kahuna impor
 // The refusal of a read of such a key. An empty `key` stays unnamed. The text has 200 bytes at most.
 Error wrong_type_error(std::string_view key);
 
-// `sent` unless that is kNone. Otherwise the reason of a released text, or kNone.
+// `sent` unless that is kNone. Otherwise the reason of such a text, or kNone.
 Reason reason_or_of_text(Reason sent, std::string_view text);
 
 }  // namespace kahuna

@@ -13,7 +13,8 @@
 // C6 requests leave a silent node (net/codec/silence.h) for one that answers, twice at most;
 // C7 one reachable endpoint is enough. While a connection works, a request waits 50 ms at most for
 //    another, and not at all for an address that has failed;
-// C8 all requests go to the cluster that has answered first. A node without one gets only status requests.
+// C8 all requests go to the cluster that has answered first. A node without one gets only status requests;
+// C9 a node below kOldestLiveLevel gets no request. If all nodes are such, operations fail at once with kVersion.
 #pragma once
 
 #include <cstdint>

@@ -14,7 +14,7 @@ struct AddReply {
 };
 
 // Adds to the key's value atomically and once; an absent key counts as 0. kInvalid changes nothing:
-// the value or the sum is no 64-bit decimal integer. kVersion: a member's version cannot add.
+// the value or the sum is no 64-bit decimal integer.
 void add(Client& client, std::string_view key, int64_t amount, std::optional<Duration> timeout,
          Callback<void(Result<AddReply>)> done);
 

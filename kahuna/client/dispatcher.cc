@@ -342,21 +342,15 @@ Time Dispatcher::earliest_retry() const {
 }
 
 bool Dispatcher::learn_route(const wire::Route* route) {
-  if (!route || route->leader() == 0 || !route->address()) return false;
+  if (!route || route->leader() == 0 || !route->address() || !route->start()) return false;
   const Result<Address> address = parse_address(route->address()->string_view());
   if (!address) return false;
   const size_t node = find_or_add_node(*address);
   if (node == kNoNode) return false;
-  RouteCache::Route learned{.generation = route->generation(), .node = node};
-  if (route->start()) {
-    learned.start = text_of(route->start());
-    learned.end = text_of(route->end());
-  } else {  // of the first release
-    learned.start = partition::position_of_hash(route->hash_first());
-    if (route->hash_last() != UINT64_MAX)
-      learned.end = partition::position_of_hash(route->hash_last() + 1);
-  }
-  return routes_.learn(learned);
+  return routes_.learn({.start = text_of(route->start()),
+                        .end = text_of(route->end()),
+                        .generation = route->generation(),
+                        .node = node});
 }
 
 void Dispatcher::learn_members(const wire::Hello& hello) {
@@ -464,6 +458,12 @@ void Dispatcher::pause_until(Operation& operation, Time due) {
   arm(operation, std::max(due, host_.clock->now() + kTimerGrain));
 }
 
+void Dispatcher::end_now(Operation& operation) {
+  operation.state = Operation::State::kPaused;
+  operation.deadline = host_.clock->now();
+  arm(operation, operation.deadline);
+}
+
 Error Dispatcher::unreachable(const Session& session, const Error& reason) {
   return {ErrorCode::kUnavailable, reason.reason,
           to_string(session.address()) + ": " + reason.text.substr(0, kErrorTextBytesMax)};
@@ -471,6 +471,8 @@ Error Dispatcher::unreachable(const Session& session, const Error& reason) {
 
 void Dispatcher::scatter(Session& session, const Error& reason) {
   routes_.forget_node(session.index());
+  const bool has_only_incompatible_nodes =
+      std::ranges::all_of(sessions_, &Session::is_incompatible);
   for (const auto& slot : operations_) {
     Operation& operation = *slot;
     if (operation.node != session.index()) continue;
@@ -485,7 +487,10 @@ void Dispatcher::scatter(Session& session, const Error& reason) {
     };
     if (is_of_tls(reason) || !operation.last_error || !is_of_tls(*operation.last_error))
       operation.last_error = unreachable(session, reason);
-    elsewhere(operation);
+    if (has_only_incompatible_nodes)
+      end_now(operation);
+    else
+      elsewhere(operation);
   }
 }
 
@@ -534,9 +539,7 @@ void Dispatcher::on_other_cluster(const Session& session, const Error& reason) {
     if (operation->state != Operation::State::kQueued || operation->node != session.index())
       continue;
     operation->last_error = reason;
-    operation->state = Operation::State::kPaused;
-    operation->deadline = now;
-    arm(*operation, now);
+    end_now(*operation);
   }
 }
 
@@ -562,10 +565,8 @@ void Dispatcher::on_response(Session& session, const wire::Response& response) {
                        request_id(*operation) == response.id();
   if (operation->asks_a_node() && session.index() != operation->target) {
     if (!current) return;
-    // An older node answers for itself, and does not repeat the address.
     const auto code = static_cast<ErrorCode>(response.error());
-    if (code == ErrorCode::kOk ? text_of(response.body()) != operation->value
-                               : may_retry(code) != Retry::kNever)
+    if (code != ErrorCode::kOk && may_retry(code) != Retry::kNever)
       return on_target_failed(*operation);
   }
   if (response.error() != 0) {
@@ -599,11 +600,9 @@ void Dispatcher::lengthen_attempts(Operation& operation, Time now) {
 
 void Dispatcher::attempt_failed(Operation& operation, const wire::Response& response,
                                 bool route_learned) {
-  auto code = static_cast<ErrorCode>(response.error());
+  const auto code = static_cast<ErrorCode>(response.error());
   std::string text = response.text() ? response.text()->str() : std::string(name_of(code));
   const Reason reason = reason_or_of_text(Reason{response.reason()}, text);
-  // Servers of the first release (7ba4d46) refuse a later kind of request as kInvalid.
-  if (code == ErrorCode::kInvalid && reason == Reason::kUnknownKind) code = ErrorCode::kVersion;
   if (text.size() > kErrorTextBytesMax) text.resize(kErrorTextBytesMax);
   const Next next = judge(operation, code);
   if (next == Next::kFinish || operation.asks_a_node()) {
@@ -669,6 +668,10 @@ std::optional<Error> Dispatcher::on_due(Operation& operation) {
     if (operation.last_error && operation.last_error->code == ErrorCode::kWrongCluster)
       return give_up(operation, ErrorCode::kWrongCluster,
                      "no node of this client's cluster answers");
+    if (const Session* node = incompatible_node(operation)) {
+      operation.last_error.reset();
+      return give_up(operation, ErrorCode::kVersion, node->connect_error()->text);
+    }
     ErrorCode code = ErrorCode::kTimeout;
     if (operation.last_error && may_retry(operation.last_error->code) == Retry::kLater) {
       code = operation.last_error->code;

@@ -80,6 +80,8 @@ class Dispatcher final : public Client, public Session::Owner {
   void elsewhere(Operation& operation);
   void pause(Operation& operation);
   void pause_until(Operation& operation, Time due);
+  // Moves its deadline to the present, so the next timer completes it.
+  void end_now(Operation& operation);
   // Every operation on the session goes elsewhere; those that were sent have an unknown outcome.
   void scatter(Session& session, const Error& reason);
   void lengthen_attempts(Operation& operation, Time now);
@@ -95,6 +97,8 @@ class Dispatcher final : public Client, public Session::Owner {
   size_t first_responsive() const;
   size_t last_resort();
   bool is_worth_waiting_for(const Session& session) const;
+  // The node whose version explains why the operation has failed (C9), or null.
+  const Session* incompatible_node(const Operation& operation) const;
   // Finds out in the background whether the session works again.
   void probe(Session& session);
   void open_balancers(bool wants_another);

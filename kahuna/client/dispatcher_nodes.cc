@@ -111,6 +111,18 @@ size_t Dispatcher::last_resort() {
   return best ? best->index() : kNoNode;
 }
 
+const Session* Dispatcher::incompatible_node(const Operation& operation) const {
+  if (operation.asks_a_node()) {
+    const Session& target = *sessions_[operation.target];
+    return target.is_incompatible() ? &target : nullptr;
+  }
+  // Once another node has answered, the incompatible one is not the cause.
+  if (*cluster_ && !std::ranges::all_of(sessions_, &Session::is_incompatible)) return nullptr;
+  if (std::ranges::any_of(sessions_, &Session::ready)) return nullptr;
+  const auto found = std::ranges::find_if(sessions_, &Session::is_incompatible);
+  return found == sessions_.end() ? nullptr : found->get();
+}
+
 // --- silent sessions ---
 
 bool Dispatcher::is_awaited(const Session& session) const {
@@ -173,8 +185,9 @@ size_t Dispatcher::pick_for_target(Operation& operation) {
 }
 
 bool Dispatcher::may_relay(const Operation& operation) const {
-  return !operation.has_relay_failed &&
-         std::ranges::count(roster_, sessions_[operation.target]->address()) > 0;
+  const Session& target = *sessions_[operation.target];
+  return !operation.has_relay_failed && !target.is_incompatible() &&
+         std::ranges::count(roster_, target.address()) > 0;
 }
 
 void Dispatcher::on_target_failed(Operation& operation) {
@@ -189,9 +202,7 @@ void Dispatcher::on_target_failed(Operation& operation) {
     if (!goes_on) operation.last_error = unreachable(target, *target.connect_error());
   }
   if (goes_on) return dispatch(operation);
-  operation.state = Operation::State::kPaused;
-  operation.deadline = host_.clock->now();
-  arm(operation, operation.deadline);
+  end_now(operation);
 }
 
 }  // namespace kahuna::client

@@ -114,7 +114,6 @@ void remove_if(Client& client, std::string_view key, SetOptions conditions,
 
 void read(Client& client, std::string_view key, ReadOptions options,
           Callback<void(Result<std::optional<Found>>)> done) {
-  // Servers of the first release know how to read what is newest.
   const bool newest = options.at == kLatest && !options.revision;
   Request request{.kind = newest ? kGet : kRead,
                   .key = std::string(key),
@@ -237,7 +236,7 @@ void version_at(Client& client, int64_t millis, std::optional<Duration> timeout,
              [millis, done = std::move(done)](Result<Reply> reply) mutable {
                if (!reply) return done(fail(std::move(reply.error())));
                const auto now = static_cast<int64_t>(txn::millis_of(reply->version));
-               // An older node sends no value.
+               // A node of 0.5.0 sends no value.
                uint64_t version = txn::version_before(millis < 0 ? now + millis : millis).value();
                const std::string& text = reply->value;
                std::from_chars(text.data(), text.data() + text.size(), version);

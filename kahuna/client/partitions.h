@@ -1,5 +1,5 @@
 // Shows and changes a cluster's partitions (docs/guides/partitions.md). Every change names a goal, so it
-// may be repeated after kUnknown. kVersion: some member runs a version whose partitions are fixed.
+// may be repeated after kUnknown.
 #pragma once
 
 #include "kahuna/client/client.h"
@@ -30,7 +30,7 @@ void set_replicas(Client& client, uint32_t factor, Callback<void(Result<>)> done
 void set_replicas(Client& client, PartitionId partition, std::optional<uint32_t> factor,
                   Callback<void(Result<>)> done);
 // Leaders stay together until their node is busy; in `zone` if that is not empty. kInvalid: no
-// running member lies in it. kVersion: some member runs a version that only spreads leaders.
+// running member lies in it.
 void keep_leaders_together(Client& client, std::string_view zone, Callback<void(Result<>)> done);
 // Leaders are always spread over the nodes.
 void spread_leaders(Client& client, Callback<void(Result<>)> done);

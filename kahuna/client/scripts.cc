@@ -5,7 +5,7 @@
 #include "kahuna/client/conflict_retries.h"
 #include "kahuna/script/text.h"
 #include "kahuna/txn/lost_result.h"
-#include "runtime/reason_texts.h"
+#include "runtime/reason.h"
 #include "schemas/body.h"
 #include "schemas/kinds_generated.h"
 #include "schemas/scripts_generated.h"
@@ -35,8 +35,7 @@ std::string body_of(const Script& script, bool with_text, bool only_compiles,
 Reason cause_of(const scripts::Ran& ran) {
   if (ran.conflict()) return Reason::kConflict;
   if (ScriptOutcome::Kind(ran.kind()) != ScriptOutcome::Kind::kErrored) return Reason::kNone;
-  const Reason cause = reason_or_of_text(Reason{ran.cause()}, view_of(ran.reason()));
-  return cause == Reason::kSyntax ? cause : Reason::kScriptFailed;
+  return Reason{ran.cause()} == Reason::kSyntax ? Reason::kSyntax : Reason::kScriptFailed;
 }
 
 ScriptOutcome outcome_of(const scripts::Ran& ran, const Reply& reply) {

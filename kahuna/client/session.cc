@@ -180,6 +180,12 @@ const wire::Hello* Session::verified_hello(ByteView payload) {
                                         std::to_string(hello.protocol()) + ", we speak 1"));
     return nullptr;
   }
+  if (hello.level() < kOldestLiveLevel.value()) {
+    lose(Error(ErrorCode::kVersion,
+               to_string(address_) + " runs a release before 0.5.0; upgrade the cluster, or use "
+                                     "the program or library of that release"));
+    return nullptr;
+  }
   has_cluster_ = hello.cluster() != 0;
   return &hello;
 }

@@ -66,6 +66,10 @@ class Session final : public codec::FrameConnection::Owner {
   bool is_responsive() const { return ready() && !silence_.is_silent(); }
   // Why the last open() has failed; none once one has succeeded.
   const std::optional<Error>& connect_error() const { return connect_error_; }
+  // Its last handshake has named another protocol, or a level below kOldestLiveLevel.
+  bool is_incompatible() const {
+    return connect_error_ && connect_error_->code == ErrorCode::kVersion;
+  }
   uint32_t failures() const { return failures_; }
   Time opened_at() const { return opened_at_; }
   size_t index() const { return index_; }

@@ -118,21 +118,54 @@ TEST_F(ClientTest, TheVersionOfAValueCountsAsHeard) {
   EXPECT_EQ(node(1).asked[1].operation.birth, Watermark(5));
 }
 
-TEST_F(ClientTest, ARequestThatTheFirstReleaseDoesNotKnowIsAMatterOfVersions) {
-  node(1).script = [](const Asked&) {
-    return Told{.error = ErrorCode::kInvalid,
-                .outcome = wire::Outcome::None,
-                .text = "unknown kind of request 16; this server is older than its client"};
-  };
-  start_on_one();
-  std::optional<Result<AddReply>> added;
-  add(*client_, "k", 1, std::nullopt, [&](Result<AddReply> r) { added = std::move(r); });
-  world_.settle();
-  ASSERT_TRUE(added && !*added);
-  EXPECT_EQ(added->error().code, ErrorCode::kVersion);
+constexpr SemanticLevel kTooOld{kOldestLiveLevel.value() - 1};
+
+TEST_F(ClientTest, FailsAtOnceIfAllNodesAreTooOld) {
+  for (auto& each : nodes_) each->level = kTooOld;
+  start({at(1), at(2), at(3)});
+  for (int round = 0; round < 2; ++round) {
+    const auto done = set("k");
+    world_.advance(300_ms);
+    ASSERT_EQ(code(done), ErrorCode::kVersion);
+    EXPECT_TRUE((**done).error().text.contains("before 0.5.0; upgrade the cluster"));
+  }
+  EXPECT_EQ(asked(), 0u);
+
+  for (auto& each : nodes_) each->level = kOldestLiveLevel;
+  const auto done = set("k");
+  world_.advance(1_s);
+  EXPECT_TRUE(done->has_value() && (**done).has_value());
 }
 
-TEST_F(ClientTest, AnErrorHasTheReasonOfItsNodeOrOfAReleasedText) {
+TEST_F(ClientTest, UsesANewerNodeBesideThoseThatAreTooOld) {
+  node(1).level = node(3).level = kTooOld;
+  node(2).members = {at(1), at(2), at(3)};
+  start({at(1), at(2), at(3)});
+  const auto done = set("k");
+  world_.advance(1_s);
+  EXPECT_TRUE(done->has_value() && (**done).has_value());
+
+  std::optional<Result<std::string>> status;
+  client_->status(at(1), [&](Result<std::string> text) { status = std::move(text); });
+  world_.advance(300_ms);
+  ASSERT_TRUE(status && !*status);
+  EXPECT_EQ(status->error().code, ErrorCode::kVersion);
+  EXPECT_EQ(node(2).asked.size(), 1u);
+  EXPECT_EQ(asked(), 1u);
+}
+
+TEST_F(ClientTest, NamesANodeThatIsTooOldIfTheOthersAreDown) {
+  node(1).level = kTooOld;
+  start({at(1), at(9)}, {.timeout = 2_s});
+  const auto done = set("k");
+  world_.advance(1_s);
+  EXPECT_FALSE(done->has_value()) << "the other node may still start";
+  world_.advance(2_s);
+  ASSERT_EQ(code(done), ErrorCode::kVersion);
+  EXPECT_TRUE((**done).error().text.contains("before 0.5.0"));
+}
+
+TEST_F(ClientTest, AnErrorHasTheReasonOfItsNodeOrOfAStoredText) {
   start_on_one();
   const auto reason_after = [&](Reason sent, std::string text) {
     node(1).script = [&](const Asked&) {
@@ -784,22 +817,18 @@ TEST_F(ClientTest, AnUnreachableLeaderDelaysOnlyOneRequest) {
   EXPECT_EQ(delayed, 1);
 }
 
-TEST_F(ClientTest, ARelayedStatusCountsOnlyIfItNamesItsNode) {
+TEST_F(ClientTest, AnotherNodeRelaysTheStatusOfAnUnreachableOne) {
   node(1).members = {at(2), at(3)};
   world_.fault(at(2)).refuse = true;
   start_on_one();
   set("k");
   world_.settle();
-  for (const bool relays : {true, false}) {
-    node(1).script = [relays](const Asked& asked) {
-      return Told{.status = "{}", .body = relays ? asked.value : ""};
-    };
-    std::optional<Result<std::string>> status;
-    client_->status(at(2), [&](Result<std::string> r) { status = std::move(r); });
-    world_.advance(10_ms);
-    ASSERT_TRUE(status);
-    EXPECT_EQ(status->has_value(), relays);
-  }
+  node(1).script = [](const Asked& asked) { return Told{.status = "{}", .body = asked.value}; };
+  std::optional<Result<std::string>> status;
+  client_->status(at(2), [&](Result<std::string> r) { status = std::move(r); });
+  world_.advance(10_ms);
+  EXPECT_TRUE(status && *status);
+  EXPECT_EQ(node(1).asked.back().value, to_string(at(2)));
 }
 
 // The clock stands still, and all clients have the same options.

@@ -1,5 +1,6 @@
 #include "tests/client/fake_node.h"
 
+#include "kahuna/partition/format/position.h"
 #include "runtime/check.h"
 
 namespace kahuna::testing {
@@ -42,8 +43,8 @@ void FakeNode::say_hello(codec::FrameConnection& connection) {
   for (const Address& member : members) {
     list.push_back(wire::CreateMemberDirect(builder, 1, "n", to_string(member).c_str()));
   }
-  builder.Finish(wire::CreateHelloDirect(builder, 1, wire::Role::Node, cluster, 1, 1, 1, watermark,
-                                         "n", refused.empty() ? nullptr : refused.c_str(),
+  builder.Finish(wire::CreateHelloDirect(builder, 1, wire::Role::Node, cluster, 1, 1, level.value(),
+                                         watermark, "n", refused.empty() ? nullptr : refused.c_str(),
                                          to_string(address_).c_str(), &list, true, 0, 0,
                                          roster_revision));
   CHECK(connection.send(codec::FrameKind::kHello, finished(builder)).has_value());
@@ -95,8 +96,15 @@ void FakeNode::answer(const Asked& to, const Told& told) {
   };
   flatbuffers::Offset<wire::Route> route;
   if (told.leader) {
-    route = wire::CreateRouteDirect(b, 1, told.generation, told.hash_first, told.hash_last, 9,
-                                    to_string(*told.leader).c_str());
+    const auto address = b.CreateString(to_string(*told.leader));
+    const auto start = bytes(partition::position_of_hash(0));
+    wire::RouteBuilder its(b);
+    its.add_partition(1);
+    its.add_generation(told.generation);
+    its.add_leader(9);
+    its.add_address(address);
+    its.add_start(start);
+    route = its.Finish();
   }
   std::vector<flatbuffers::Offset<wire::Item>> list;
   for (const auto& [key, value] : told.items) {

@@ -10,6 +10,7 @@
 
 #include "net/codec/frame.h"
 #include "runtime/ids.h"
+#include "runtime/levels.h"
 #include "schemas/wire_generated.h"
 #include "tests/client/memory_host.h"
 
@@ -37,9 +38,8 @@ struct Told {
   std::string value;
   uint64_t watermark = 0;
   bool replayed = false;
-  std::optional<Address> leader;  // a route for all hashes
+  std::optional<Address> leader;  // a route for all positions
   uint64_t generation = 1;
-  uint64_t hash_first = 0, hash_last = UINT64_MAX;
   std::string text;
   std::vector<std::pair<std::string, std::string>> items;
   std::string cursor, status, body;
@@ -54,6 +54,7 @@ class FakeNode final : public codec::FrameConnection::Owner {
 
   // What the greeting says.
   uint64_t cluster = 7;
+  SemanticLevel level = kCurrentSemanticLevel;
   uint64_t watermark = 100;
   std::string refused;
   std::vector<Address> members;
