@@ -65,7 +65,6 @@ struct TreeBuilder {
   std::string token;       // the parts of the present name, string or number
 };
 
-// People type tabs into the strings of a file, and earlier releases wrote raw control characters into a status.
 std::string with_controls_escaped(std::string_view text) {
   std::string out;
   bool is_in_string = false, is_escaped = false;
@@ -90,7 +89,7 @@ const Json& Json::operator[](std::string_view name) const {
   return kNone;
 }
 
-static Result<Json> parse_strictly(std::string_view text) {
+Result<Json> parse_json(std::string_view text) {
   boost::json::parse_options options;
   options.max_depth = 32;
   options.allow_invalid_utf8 = true;
@@ -102,9 +101,9 @@ static Result<Json> parse_strictly(std::string_view text) {
                                        (error ? error.message() : "something follows the value"));
 }
 
-Result<Json> parse_json(std::string_view text) {
-  Result<Json> parsed = parse_strictly(text);
-  return parsed ? std::move(parsed) : parse_strictly(with_controls_escaped(text));
+Result<Json> parse_imported_json(std::string_view text) {
+  Result<Json> parsed = parse_json(text);
+  return parsed ? std::move(parsed) : parse_json(with_controls_escaped(text));
 }
 
 }  // namespace kahuna::text

@@ -25,5 +25,7 @@ struct Json {
 
 // kInvalid names the byte. Arrays and objects nest at most 32 deep. Strings need not be UTF-8.
 Result<Json> parse_json(std::string_view text);
+// Also accepts raw control characters in strings, since people type tabs into their files.
+Result<Json> parse_imported_json(std::string_view text);
 
 }  // namespace kahuna::text

@@ -139,8 +139,6 @@ TEST(Arguments, AnAliasWorksInEverySourceWithTheUsualPrecedence) {
   EXPECT_EQ(timeout({"--http-patience-ms", "5"}), 5_ms);
   EXPECT_EQ(timeout({"--client-read-timeout-ms", "6", "--http-patience-ms", "5"}), 6_ms);
   expect_refusal({"server", "--data", "d", "--http-patience-ms", "0"}, "must be 1..3600000");
-  EXPECT_EQ(options_of<BenchVerb>(parse_words({"bench", "--workload", "script-turn"})).workload,
-            Workload::kScriptEphemeral);
 }
 
 TEST(Arguments, NoCountIsRoundedOrWrapped) {

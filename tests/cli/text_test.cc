@@ -86,7 +86,7 @@ RC_GTEST_PROP(Json, ReadsBackWhatWasWritten, (std::string text)) {
 }
 
 TEST(Json, KeepsTheTextOfNumbersAndRepeatedNames) {
-  EXPECT_EQ(parse_json("[\t\"a\\\"\tb\"]").value().items.at(0).text, "a\"\tb");
+  EXPECT_EQ(text::parse_imported_json("[\t\"a\\\"\tb\"]").value().items.at(0).text, "a\"\tb");
   const Json value = parse_json(R"({"a":1.50,"a":123456789012345678901234,"b":-0})").value();
   EXPECT_EQ(value.names, (std::vector<std::string>{"a", "a", "b"}));
   EXPECT_EQ(value["a"].text, "1.50");

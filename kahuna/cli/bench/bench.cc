@@ -364,7 +364,7 @@ class Bench {
 
   void print_json(const Histogram& all, double seconds, double rate, double cpu) const {
     Object out;
-    out.text("workload", options_.workload_name);
+    out.text("workload", kWorkloadNames[static_cast<size_t>(options_.workload)]);
     out.number("connections", options_.connections).number("pipeline", options_.pipeline);
     out.number("value_bytes", options_.value_bytes).number("keys", options_.keys);
     out.number("rate", options_.rate)

@@ -79,8 +79,6 @@ Result<> BenchVerb::check_keys() {
 }
 
 Result<> BenchVerb::check() {
-  options_.workload_name = workload_;
-  if (workload_ == "script-turn") workload_ = "script-ephemeral";
   ASSIGN_OR_RETURN(options_.workload,
                    read_choice<Workload>("--workload", workload_, kWorkloadNames));
   RETURN_IF_ERROR(check_keys());

@@ -81,7 +81,6 @@ struct BenchOptions {
   std::string prefix = "bench-";
   std::string protocol = "native";  // native | redis | http | grpc
   bool stages = false;
-  std::string workload_name;  // as it was given, which may be an alias
 };
 
 }  // namespace kahuna::cli

@@ -57,13 +57,12 @@ void leave_out_aliases(CalledNodes& nodes, const std::vector<Address>& known) {
   });
 }
 
-// Nodes that report a version also relay requests. A member that has not answered through them is
-// silent, although its connections stay open for some seconds.
+// Nodes relay requests. A member that has not answered through them is silent, although its
+// connections stay open for some seconds.
 bool is_silent_peer(const Json& peer, const CalledNodes& nodes) {
   return std::ranges::none_of(nodes,
                               [&](const RollCall::Node& node) {
-                                return node.text && (node.status["version"].text.empty() ||
-                                                     node.status["name"].text == peer["name"].text);
+                                return node.text && node.status["name"].text == peer["name"].text;
                               }) &&
          std::ranges::any_of(nodes, [&](const RollCall::Node& node) {
            return !node.text && status_of(node.text.error().code) == kUnavailable &&
@@ -118,6 +117,13 @@ RollCall call_roll(World& world, client::Client& client, const ConnectOptions& c
              status_of(node.text.error().code) == kUnavailable && call.member_at(node) == nullptr;
     });
   return call;
+}
+
+const Error* RollCall::version_error() const {
+  const auto found = std::ranges::find_if(nodes, [](const Node& node) {
+    return !node.text && node.text.error().code == ErrorCode::kVersion;
+  });
+  return found == nodes.end() || !members.empty() ? nullptr : &found->text.error();
 }
 
 const RollCall::Member* RollCall::member_at(const Node& node) const {

@@ -1,7 +1,7 @@
 // Collects the status of every node of a cluster, and derives which members and partitions are up.
 //
 // This machine may reach fewer nodes than the nodes reach each other. So a member also counts as up
-// when it answers through another node, or when an older node is connected to it.
+// when it answers through another node.
 #pragma once
 
 #include <string>
@@ -27,6 +27,8 @@ struct RollCall {
 
   // The member that is listed at the node's address, even if another node answers there; or null.
   const Member* member_at(const Node& node) const;
+  // The error of a node whose version the client refuses, if no other node names members; or null.
+  const Error* version_error() const;
   // The members that vote and are down, as "n2, n3".
   std::string voters_down() const;
   // The names of the nodes whose disk is hung. They answer, but count for no quorum.

@@ -41,7 +41,7 @@ Result<std::vector<T>> ask_each(World& world, size_t count, Start start) {
   return results;
 }
 
-// An older server knows no such request, and the command goes on without its line.
+// After a failure the command goes on without its line.
 inline void announce_to_audit_log(World& world, client::Client& client,
                                   const std::string& command) {
   const client::Request request = audit_announcement(command);

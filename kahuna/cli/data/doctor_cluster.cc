@@ -25,6 +25,7 @@ std::string advice_for_failed_node(const RollCall& call, const RollCall::Node& n
   if (is_refused && call.members.empty()) return "give --user, --token-file or --tls-cert";
   if (is_refused)
     return "other nodes accept these credentials; give all the same --root-password-file";
+  if (!node.text && error.code == ErrorCode::kVersion) return "see docs/guides/upgrades.md";
   if (error.reason == Reason::kOtherCluster) return "see 'Two clusters' in docs/guides/members.md";
   if (error.reason == Reason::kTls) return "check --tls-ca, --tls-cert and the node's certificate";
   if (!call.members.empty() && !call.member_at(node) && call.voters_down().empty())
@@ -162,8 +163,7 @@ void examine_versions(const Statuses& nodes, Findings& findings) {
   for (const auto& [number, node] : nodes) names[node["version"].text].insert(node["name"].text);
   for (const auto& [version, its] : names)
     findings.warn_if(names.size() > 1, "version",
-                     fmt::format("{} on {}", version.empty() ? "an older version" : version,
-                                 fmt::join(its, ", ")),
+                     fmt::format("{} on {}", version, fmt::join(its, ", ")),
                      "finish the upgrade or take it back, see docs/guides/upgrades.md");
 }
 
@@ -280,7 +280,7 @@ void examine_cluster(World& world, const ConnectOptions& connect, Findings& find
   examine_redundancy(call, findings);
   if (clusters == 0 || !examine_partitions(nodes, up, findings)) return;
   examine_time(world, *client, findings);
-  // The user may lack the right to read reports, and an older server has none.
+  // The user may lack the right to read reports.
   if (const auto report = OperatorClient(world, client).report("backups"))
     examine_backups(report->json, findings);
 }

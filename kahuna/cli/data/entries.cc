@@ -193,7 +193,7 @@ class EntryParser::Reader {
   Result<NamedFields> fields_of(std::string_view text) {
     NamedFields fields;
     if (text.empty()) return fields;
-    Result<Json> object = parse_json(text);
+    Result<Json> object = text::parse_imported_json(text);
     if (!object || object->kind != Json::Kind::kObject)
       return bad_entry((object ? "" : object.error().text + "; ") +
                        "each line must be one JSON object, as 'jq -c' prints it");

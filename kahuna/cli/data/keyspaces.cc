@@ -50,7 +50,7 @@ Result<int64_t> read_bounded(const std::string& where, const std::string& text, 
 
 Result<uint64_t> keyspace_quota(World& world, const ConnectOptions& connect,
                                 std::string_view name) {
-  // An older server has no quotas.
+  // The user may lack the right to read the quotas.
   const auto setting = OperatorClient(world, connect).read(node::kQuotasSetting);
   if (!setting && may_retry(setting.error().code) != Retry::kNever) return fail(setting.error());
   ASSIGN_OR_RETURN(const node::Quotas quotas, node::decode_quotas(setting.value_or("")));

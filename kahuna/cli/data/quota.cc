@@ -85,10 +85,6 @@ class QuotaVerb final : public Verb {
     if (!changed) return failed(changed.error(), connect);
     const auto report = settled_report(client);
     if (!report) return failed(report.error(), connect);
-    if (sets_history() && !std::ranges::any_of(report->json["quotas"].items, has_history))
-      return failed({ErrorCode::kVersion,
-                     "the servers have ignored --retention and --revisions; upgrade them first"},
-                    connect);
     if (what_ == "set" && quota_.is_of_keyspace) warn_without_keyspace(world, connect);
     if (what_ == "set" && prefix_.ends_with('*'))
       console::write_error(

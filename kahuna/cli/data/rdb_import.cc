@@ -5,11 +5,11 @@
 #include "kahuna/cli/data/direct.h"
 #include "kahuna/cli/data/import_caches.h"
 #include "kahuna/cli/data/redis_entries.h"
+#include "kahuna/client/keys.h"
 #include "kahuna/collections/key_expiry.h"
 #include "kahuna/console/output.h"
 #include "kahuna/importer/rdb_keys.h"
 #include "kahuna/partition/format/hidden_keys.h"
-#include "runtime/level_refusal.h"
 
 namespace kahuna::cli {
 namespace {
@@ -48,7 +48,7 @@ class RdbImport {
   }
 
   Result<> print_entries() {
-    importer::PageStore pages(kCurrentSemanticLevel, 0, &scratch_);
+    importer::PageStore pages(0, &scratch_);
     return read_keys(pages, [&](importer::StoredKey key) -> Result<> {
       KeyEntry entry{std::move(key.name), std::move(key.value)};
       const Clock& clock = *world_.host().clock;
@@ -69,7 +69,7 @@ class RdbImport {
   Result<> check_caches() {
     ImportedCaches caches(world_, connect_);
     if (caches.empty()) return {};
-    importer::PageStore pages(kCurrentSemanticLevel, 0, &scratch_);
+    importer::PageStore pages(0, &scratch_);
     const auto count = [&](const importer::StoredKey& key) {
       caches.add(key.name, collections::bytes_of(key.value));
       return Result<>();
@@ -83,13 +83,12 @@ class RdbImport {
 
   Result<> write_keys(uint64_t total) {
     const auto client = make_client(world_, connect_);
-    ASSIGN_OR_RETURN(const SemanticLevel level, cluster_level(world_, *client));
-    if (level < kDatabasesLevel)
-      return fail(level_refusal("nothing was imported: all members need this version"));
+    // Waits until the cluster serves.
+    RETURN_IF_ERROR(ask<Timestamp>(world_, *client, client::timestamp, std::nullopt));
     if (!options_.evicts) RETURN_IF_ERROR(check_caches());
     announce_to_audit_log(world_, *client,
                           fmt::format("import {} keys of {}", total, file_.name()));
-    importer::PageStore pages(level, client->draw(), &scratch_);
+    importer::PageStore pages(client->draw(), &scratch_);
     importer::KeyWriter writer(*client, {.if_absent = options_.if_absent, .from_redis = true});
     const Result<> done = in_fiber(world_, [&](Suspend s) -> Result<> {
       RETURN_IF_ERROR(read_keys(

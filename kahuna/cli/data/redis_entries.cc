@@ -1,6 +1,5 @@
 #include "kahuna/cli/data/redis_entries.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "kahuna/cli/data/direct.h"
@@ -8,7 +7,6 @@
 #include "kahuna/collections/paged_string.h"
 #include "kahuna/importer/key_writer.h"
 #include "kahuna/partition/format/hidden_keys.h"
-#include "runtime/level_refusal.h"
 
 namespace kahuna::cli {
 namespace {
@@ -17,8 +15,6 @@ using collections::Collection;
 
 Result<std::string> build(importer::PageStore& storage, const KeyEntry& entry) {
   storage.clear();
-  if (entry.value.size() > collections::kStoredBytesMax && !storage.has_large_values())
-    return fail(level_refusal("a value above 1 MiB needs this version on all members"));
   if (!entry.has_parts()) return write_string(storage, entry.key, entry.value);
   if (entry.stream) return collections::write_stream(storage, entry.key, *entry.stream);
   ASSIGN_OR_RETURN(Collection all, Collection::open(storage, entry.key, entry.type));
@@ -65,14 +61,7 @@ Result<SemanticLevel> cluster_level(World& world, client::Client& client) {
 
 Result<size_t> write_entries(World& world, client::Client& client,
                              std::span<const KeyEntry> entries, bool if_absent) {
-  const auto may_have_pages = [](const KeyEntry& entry) {
-    return entry.has_parts() || entry.value.size() > collections::kStoredBytesMax;
-  };
-  SemanticLevel level = kFirstSemanticLevel;
-  if (std::ranges::any_of(entries, may_have_pages)) {
-    ASSIGN_OR_RETURN(level, cluster_level(world, client));
-  }
-  importer::PageStore pages(level, client.draw());
+  importer::PageStore pages(client.draw());
   importer::KeyWriter writer(client, {.if_absent = if_absent});
   size_t added = 0;
   const Result<> done = in_fiber(world, [&](Suspend s) -> Result<> {

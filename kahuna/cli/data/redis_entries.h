@@ -11,7 +11,7 @@ namespace kahuna::cli {
 
 void set_value(KeyEntry& entry, rdb::WholeValue whole);
 
-// It decides which forms of values an import may write.
+// It decides which features an import may use.
 Result<SemanticLevel> cluster_level(World& world, client::Client& client);
 // Returns the number of keys that were written. With `if_absent`, the others had a value.
 Result<size_t> write_entries(World& world, client::Client& client,

@@ -32,8 +32,9 @@ class LevelVerb final : public Verb {
  private:
   static Result<> show(World& world, client::Client& client, const ConnectOptions& connect) {
     const RollCall call = call_roll(world, client, connect);
+    if (const Error* refusal = call.version_error()) return fail(*refusal);
     Error error(ErrorCode::kUnavailable, "no node of a cluster serves; see 'kahuna status'");
-    std::pair<uint64_t, bool> highest;  // a node may lag, or know no hold
+    std::pair<uint64_t, bool> highest;  // a node may lag
     for (const RollCall::Node& node : call.nodes) {
       if (!node.text) error = node.text.error();
       if (!node.status["serving"].is_true()) continue;
@@ -52,11 +53,6 @@ class LevelVerb final : public Verb {
   Result<> change(World& world, client::Client& client, const ConnectOptions& connect) const {
     const auto reply = ask<client::WriteReply>(world, client, &client::Client::members,
                                                "level " + what_, std::nullopt);
-    if (!reply && reply.error().code == ErrorCode::kInvalid)
-      return fail(ErrorCode::kVersion,
-                  "the leader of partition 0 runs a version that cannot hold a level; " +
-                      std::string(what_ == "hold" ? "start the newer servers with --hold-level"
-                                                  : "upgrade all members first"));
     if (!reply) return fail(reply.error());
     if (!reply->done)
       return fail(ErrorCode::kUnavailable,

@@ -45,6 +45,7 @@ int answer_question(World& world, const ConnectOptions& connect, const MemberQue
   for (std::string shown;; run_for(world, kQuestionPause)) {
     const bool is_last = clock.now() >= deadline;
     const RollCall call = call_roll(world, *make_client(world, connect), connect);
+    if (const Error* error = call.version_error()) return failed(*error, connect);
     const std::vector<Json> statuses = call.statuses();
     if (statuses.empty() && !call.nodes.front().text) {
       const Error& error = call.nodes.front().text.error();
@@ -77,6 +78,7 @@ Result<std::string> check_removal(World& world, client::Client& client,
   if (!is_forced &&
       (call.members.empty() || (!call.voters_down().empty() && call.voters_down() != name)))
     call = call_roll(world, client, connect);
+  if (const Error* error = call.version_error()) return fail(*error);
   if (!is_forced && call.members.empty()) return fail(ErrorCode::kUnavailable, "no node answers");
   if (!is_forced) RETURN_IF_ERROR(check_healthy_member(call, name));
   const std::vector<Json> statuses = call.statuses();

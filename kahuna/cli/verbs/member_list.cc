@@ -29,9 +29,8 @@ class ReplicaReport {
     if (is_voter) {
       member.is_awaited |= !was_voter;
     } else if (leads()) {
-      // An older leader wants every member, and a leader may have an outdated member list.
-      member.is_awaited |= lists("coming", member) || !knows_as_voter(member) ||
-                           (*status_)["cluster_partitions"].text.empty();
+      // A leader may have an outdated member list.
+      member.is_awaited |= lists("coming", member) || !knows_as_voter(member);
     } else {
       // Only a leader reports the members that its partition waits for.
       member.is_unknown |= member.recorded == "voter";

@@ -40,7 +40,7 @@ Result<MemberList> survey(World& world, client::Client& client, const ConnectOpt
                           Ask whom) {
   std::vector<Json> statuses;
   Error why(ErrorCode::kUnavailable, "no node answers");
-  bool outside = false;  // `why` is told of one that answers
+  bool outside = false;  // `why` is about a node that answers
   std::vector<Address> nodes = connect.endpoints;
   for (size_t i = 0; i < nodes.size(); ++i) {
     auto text =
@@ -49,6 +49,7 @@ Result<MemberList> survey(World& world, client::Client& client, const ConnectOpt
       if (std::find(nodes.begin(), nodes.end(), other) == nodes.end()) nodes.push_back(other);
     if (!text) {
       if (!outside) why = text.error();
+      outside |= text.error().code == ErrorCode::kVersion;
       continue;
     }
     ASSIGN_OR_RETURN(Json status, parse_json(*text));

@@ -62,12 +62,6 @@ class Scan {
     return bound.empty() || bound.starts_with(bucket + "/") ? bound : bucket + "/" + bound;
   }
 
-  // Servers of the first release support only scans from the start.
-  bool is_plain() const {
-    return how_.at == kLatest && how_.from.empty() && how_.to.empty() && !how_.descending &&
-           how_.only == client::RangeOptions::Only::kAll;
-  }
-
   // One page is strictly serializable, and needs no timestamp. Ephemeral keys have no snapshots.
   Result<client::Range> next_page(const std::string& bucket) {
     ASSIGN_OR_RETURN(client::Range range, ask_page(bucket));
@@ -81,12 +75,7 @@ class Scan {
     how_.from = key_in(bucket, options_.from);
     how_.to = key_in(bucket, options_.to);
     how_.limit = static_cast<uint32_t>(std::min<uint64_t>(left_, kScanPageLimit));
-    if (!is_plain()) return ask<client::Range>(world_, *client_, client::range, bucket, how_);
-    ASSIGN_OR_RETURN(client::Page page,
-                     ask<client::Page>(world_, *client_, &client::Client::scan, bucket, how_.cursor,
-                                       how_.limit, std::nullopt));
-    const uint64_t count = page.items.size();
-    return client::Range{.page = std::move(page), .count = count};
+    return ask<client::Range>(world_, *client_, client::range, bucket, how_);
   }
 
   void show(const client::Range& range) {

@@ -51,7 +51,7 @@ std::vector<std::string> row_of(const RollCall& call, const RollCall::Node& node
           fmt::format("{} of {}", peers, status["peers"].items.size()),
           status["loops"].text,
           status["boot"].text,
-          status["version"].text.empty() ? "older" : status["version"].text,
+          status["version"].text,
           note_of(status)};
 }
 
@@ -75,8 +75,9 @@ std::string outage_of(const RollCall& call, const node::Redundancy& redundancy) 
   for (const std::string& name : call.hung_nodes())
     down += (down.empty() ? "the disk of " : ", the disk of ") + name;
   return fmt::format(
-      "{} of {} partitions have no quorum; {}; see 'Lost quorum' in docs/guides/disaster-recovery.md", stopped,
-      std::max(stopped, call.partitions()),
+      "{} of {} partitions have no quorum; {}; see 'Lost quorum' in "
+      "docs/guides/disaster-recovery.md",
+      stopped, std::max(stopped, call.partitions()),
       down.empty() ? "the nodes do not reach each other" : "down: " + down);
 }
 
@@ -88,6 +89,7 @@ class StatusVerb final : public Verb {
 
   int run(World& world, const ConnectOptions& connect) override {
     const RollCall call = call_roll(world, *make_client(world, connect), connect);
+    if (const Error* error = call.version_error()) return failed(*error, connect);
     const auto refusing = std::ranges::find_if(call.nodes, has_refused);
     if (refusing != call.nodes.end() && call.members.empty())
       return failed(refusing->text.error(), connect);

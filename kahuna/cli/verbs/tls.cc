@@ -22,6 +22,7 @@ struct TlsState {
 
 Result<std::vector<TlsState>> survey_tls(World& world, const ConnectOptions& connect) {
   const RollCall call = call_roll(world, *make_client(world, connect), connect);
+  if (const Error* error = call.version_error()) return fail(*error);
   if (call.members.empty() && !call.nodes.front().text)
     return fail(call.nodes.front().text.error());
   if (call.members.empty()) return fail(ErrorCode::kUnavailable, "no node of a cluster serves");
