@@ -28,7 +28,7 @@ struct AdminCommand {
     kEnforce = 13,      // ends the draft (users.h, UR4)
     kAddPassword = 14,  // as kSetPassword, but the present password stays valid too
     kDropOldPassword = 15,
-    kAddExpiringToken = 16  // as kAddToken, with `ttl_ms`. An older node refuses it
+    kAddExpiringToken = 16  // as kAddToken, with `ttl_ms`. A node of 0.5.0 refuses it
   };
   What what = What::kList;
   std::string name;  // of the user or role
@@ -38,12 +38,7 @@ struct AdminCommand {
   bool is_draft = false;  // the node that took the command enforces no users
   int64_t ttl_ms = 0;
   int64_t now_ms = 0;  // since 1970, by that node
-
-  // Older nodes would misread the resulting record.
-  bool needs_overlap_level() const { return is_draft || what > What::kCompare; }
 };
-inline constexpr SemanticLevel kOverlapLevel{12};
-using Wish = AdminCommand;  // the former name, for programs that use client/users.h
 
 inline constexpr size_t kUserNameBytesMax = 256;
 // Validates the name of a user or a role. kInvalid states the rule.
