@@ -2,7 +2,7 @@
 cmake_minimum_required(VERSION 3.25...4.4)
 project(kahuna_examples LANGUAGES CXX)
 
-find_package(kahuna 0.1 REQUIRED)
+find_package(kahuna 0.5 REQUIRED)
 
 add_executable(client client.cc)
 target_link_libraries(client PRIVATE kahuna::client)

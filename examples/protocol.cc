@@ -6,7 +6,7 @@
 
 #include "runtime/actor.h"
 #include "runtime/sync.h"
-#include "sim/world.h"
+#include "sim/world/world.h"
 
 using namespace kahuna;
 using namespace kahuna::literals;
