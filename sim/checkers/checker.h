@@ -30,8 +30,6 @@ struct Judgement {
 struct CheckerOptions {
   // Steps of the search over unknown outcomes, per key, beyond one pass over its states.
   uint64_t steps_max = 500'000;
-  // The positions at which partitions have ever begun (checker_scan.h).
-  std::vector<std::string> boundaries = {};
   // False: replies may lack revisions, as in a file from another source (checker_order.h).
   bool requires_revisions = true;
 };

@@ -81,7 +81,7 @@ Judgement check_registers(const History& history, CheckerOptions options) {
   for (const auto& [bucket, scans] : pages) {
     auto found = buckets.find(bucket);
     if (found == buckets.end()) continue;
-    Judgement atomic = check_bucket(history, scans, found->second, options.boundaries);
+    Judgement atomic = check_bucket(history, scans, found->second);
     judgement.undecided += atomic.undecided;
     if (atomic.finding == Finding::kViolation) return atomic;
   }

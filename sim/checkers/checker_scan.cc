@@ -6,7 +6,6 @@
 #include <map>
 #include <optional>
 
-#include "kahuna/partition/format/position.h"
 #include "runtime/check.h"
 
 namespace kahuna::sim {
@@ -23,8 +22,8 @@ struct Sight {
 class BucketSolver {
  public:
   BucketSolver(const History& history, const std::vector<OperationNumber>& pages,
-               const std::vector<BucketKey>& keys, bool minds_time)
-      : history_(history), pages_(pages), keys_(keys), minds_time_(minds_time) {}
+               const std::vector<BucketKey>& keys)
+      : history_(history), pages_(pages), keys_(keys) {}
 
   Judgement solve() {
     Judgement judgement;
@@ -147,7 +146,7 @@ class BucketSolver {
       size_t n = ready.back();
       ready.pop_back();
       ++visited;
-      if (minds_time_ && after[n] >= before[n]) {
+      if (after[n] >= before[n]) {
         why = "a scan saw its bucket as it never was:" + text(because[n]) + text(n);
         return false;
       }
@@ -182,7 +181,6 @@ class BucketSolver {
   const History& history_;
   const std::vector<OperationNumber>& pages_;
   const std::vector<BucketKey>& keys_;
-  const bool minds_time_;
   std::vector<size_t> first_node_;  // of each key's slot 0
   size_t first_page_ = 0;
   std::vector<std::vector<Sight>> sights_;  // by page
@@ -191,23 +189,8 @@ class BucketSolver {
 }  // namespace
 
 Judgement check_bucket(const History& history, const std::vector<OperationNumber>& pages,
-                       const std::vector<BucketKey>& keys,
-                       const std::vector<std::string>& boundaries) {
-  std::map<ptrdiff_t, std::vector<BucketKey>> stretches;  // by the number of boundaries before them
-  for (const BucketKey& key : keys) {
-    const std::string position = partition::position_of(history.text(key.key));
-    const auto is_before = [&](const std::string& boundary) { return boundary <= position; };
-    stretches[std::ranges::count_if(boundaries, is_before)].push_back(key);
-  }
-  const bool is_whole = stretches.size() == 1;
-  Judgement judgement = BucketSolver(history, pages, keys, /*minds_time=*/is_whole).solve();
-  if (is_whole || judgement.finding == Finding::kViolation) return judgement;
-  for (const auto& [number, its] : stretches) {
-    Judgement part = BucketSolver(history, pages, its, /*minds_time=*/true).solve();
-    if (part.finding == Finding::kViolation) return part;
-    judgement.undecided = std::max(judgement.undecided, part.undecided);
-  }
-  return judgement;
+                       const std::vector<BucketKey>& keys) {
+  return BucketSolver(history, pages, keys).solve();
 }
 
 }  // namespace kahuna::sim

@@ -4,9 +4,6 @@
 // graph: a state precedes the next one of its key, a page follows the states it saw and precedes
 // their successors. The pages are atomic if and only if that graph has times that respect every
 // operation's own span: no cycle, and the least times are early enough.
-//
-// Below level 6 a page of a split bucket is a snapshot, which does not order plain writes of two partitions by
-// real time. So times are sought for the keys between two boundaries, and the whole graph must have no cycle.
 #pragma once
 
 #include <vector>
@@ -23,7 +20,6 @@ struct BucketKey {
 
 // `pages` are ok scans of one bucket; `keys` all keys of the bucket, ascending by text.
 Judgement check_bucket(const History& history, const std::vector<OperationNumber>& pages,
-                       const std::vector<BucketKey>& keys,
-                       const std::vector<std::string>& boundaries);
+                       const std::vector<BucketKey>& keys);
 
 }  // namespace kahuna::sim

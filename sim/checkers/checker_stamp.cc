@@ -86,6 +86,7 @@ Judgement check_causes(const History& history) {
           fmt::format("client {} had observed stamp {} when it sent a write stamped {}", op.client,
                       before.stamp, op.reply.stamp),
           before.from, event.operation, kCausality);
+    // In a history file of release 0.1.0, versions are no timestamps.
     const bool is_timed =
         op.reply.version != kNoStamp && op.reply.version > kTimelineBegins.value();
     if (writes && is_timed && before.version > op.reply.version)

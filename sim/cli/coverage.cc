@@ -20,7 +20,7 @@ constexpr std::pair<std::string_view, std::string_view> kExemptProbes[] = {
      "http2_client_resets_too_many_requests redis_request_is_too_large "
      "redis_read_waits_for_its_client stalled_native_client_closed"},
     {"an operator must start a program below the cluster's level", "older_program_refused"},
-    {"the other nodes must run a real earlier release", "redis_counts_by_listing"},
+    {"a partition must decline to count its keys after many changes", "redis_counts_by_listing"},
     {"a client must send a request ahead of the handshake's answer",
      "frame_follows_a_connection_to_its_loop"},
     {"one turn of a loop must exceed its bound; frame-loss loses the same messages",

@@ -87,6 +87,7 @@ bool Cluster::refound(const std::vector<size_t>& founders, const std::function<b
     nodes.crash(node, CrashKind::kProcess);
     nodes.set_frozen(node, true);
   }
+  upgrades.upgrade();  // the current program has written the directories
   restored_.clear();
   for (const size_t node : founders) {
     nodes.empty_directory(node);

@@ -151,8 +151,6 @@ ClusterOptions draw_cluster(Spec& spec) {
   if (spec.flag("stops-promptly", 0, 100)) o.stop_max = Duration::seconds(8);
   o.restart_max = spec.duration_log("restart-max", Duration::millis(60), Duration::seconds(5));
   o.older_programs = spec.pick("older-programs", {{0, 85}, {1, 10}, {2, 5}});
-  // The levels of the releases.
-  o.older_level = SemanticLevel(spec.pick("older-level", {{2, 25}, {5, 20}, {8, 25}, {11, 30}}));
   o.holds_level = spec.flag("holds-level", 1, 3);
   o.event_bytes = spec.pick("event-bytes", {{size_t{64} << 20, 3}, {20'000, 1}});
   o.retention =
@@ -311,7 +309,7 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
   workload.attempt_timeout = std::max(workload.attempt_timeout, slow * 3 + held);
   // Three signs of life stay away, and then a quiet leader finds that it has no majority.
   workload.cut_off_detection = options.sign_of_life_interval * 4 + raft.election_timeout_max * 2;
-  if (options.older_programs > 0) workload.first_level = options.older_level;
+  if (options.older_programs > 0) workload.first_level = kOldestLiveLevel;
   options.request_timeout = std::max(options.request_timeout, slow * 6 + held * 2);
   // The last tenth of this timeout must hold the four steps of a commit.
   options.redis_leader_timeout = std::clamp(slow * 40, options.redis_leader_timeout, Duration::seconds(10));
@@ -386,7 +384,7 @@ node::Options Cluster::node_options(size_t node) {
   }
   if (restored_.empty()) growth.fit(node, o);
   o.partitions = options_.groups;
-  if (!workload_.workload.may_lack(kSplitMergeLevel)) o.replicas = options_.repartitions.replicas;
+  o.replicas = options_.repartitions.replicas;
   o.placement = options_.repartitions.policy;
   if (options_.repartitions.zones > 0)
     o.zone = "z" + std::to_string(node % options_.repartitions.zones);
@@ -405,7 +403,7 @@ node::Options Cluster::node_options(size_t node) {
   o.limits.heads_max = options_.heads_max;
   o.limits.index_step = options_.index_step;
   o.reply_bytes = options_.reply_bytes;
-  if (upgrades.is_older(node)) o.limits.level_max = options_.older_level;
+  if (upgrades.is_older(node)) o.limits.level_max = kOldestLiveLevel;
   o.holds_level = options_.holds_level && !upgrades.is_older(node);
   o.journal.pending_bytes_max = options_.journal_pending_bytes;
   o.journal.recovery_bytes_max = options_.recovery_bytes;

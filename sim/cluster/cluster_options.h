@@ -80,12 +80,10 @@ struct ClusterOptions {
   // does. Only where nothing that disks or clocks may do can hold it up.
   Duration stop_max;
   Duration restart_min = Duration::millis(50), restart_max = Duration::seconds(2);
-  // Each machine's first so many starts are of the program of the first release, as far as the
-  // cluster can tell.
+  // Each machine's first so many starts are of a program that knows only kOldestLiveLevel.
   uint64_t older_programs = 0;
-  SemanticLevel older_level = kFirstSemanticLevel;  // the highest that the older program knows
-  // Older members serve only registers, so a run with other workloads upgrades them. A lost member
-  // would hold the cluster's level down, so no disk is harmed until the level has risen.
+  // A rolling restart replaces the older programs; otherwise only faults do. A lost member would
+  // hold the cluster's level down, so no disk is harmed until the level has risen.
   bool upgrades = false;
   bool holds_level = false;  // newer programs start with --hold-level
   // The permitted targets of damage (fault_atlas.h).

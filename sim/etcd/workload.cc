@@ -67,7 +67,7 @@ class EtcdGenerator final : public Generator {
     const uint64_t percent = random.below(100);
     if (percent < 4) return caller_->call({Rpc::kSerializableRange, {.keys = all_keys()}}, arrival);
     if (percent < 5) return compare_hashes(arrival);
-    if (percent < 6 && fibers_.live() == 0 && !issuer_.state().workload.may_lack(kLoadLevel))
+    if (percent < 6 && fibers_.live() == 0)
       fibers_.spawn("lifecycle", [this, fresh, its = random.split("lifecycle")](Suspend s) {
         run_lifecycle(s, issuer_, "life" + std::to_string(fresh), its);
       });

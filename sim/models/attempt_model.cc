@@ -37,7 +37,7 @@ void AttemptModel::write() {
   const std::string& name = draw_key();
   Verb verb = random.chance(1, 4) ? Verb::kDelete : Verb::kPut;
   if (stored_.at(name).alive && !has_changed(name) && !writes_.contains(name) &&
-      !test_.state().workload.may_lack(kKeptFieldsLevel) && random.chance(1, 2))
+      random.chance(1, 2))
     verb = Verb(random.between(uint64_t(Verb::kReplace), uint64_t(Verb::kExtend)));
   Write write{.keeps_value = verb == Verb::kExtend,
               .keeps_ttl = verb == Verb::kReplace || verb == Verb::kKeepTtl,

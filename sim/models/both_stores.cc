@@ -108,8 +108,7 @@ class BothStores {
 }  // namespace
 
 void test_both_stores(ModelTest& test) {
-  if (test.limits().evicts_ephemeral_keys || test.state().workload.may_lack(kUniqueVersionsLevel))
-    return;
+  if (test.limits().evicts_ephemeral_keys) return;
   BothStores model(test);
   for (int round = 0; round < 4 && test.going(); ++round) {
     const uint64_t readers = test.random().below(2);

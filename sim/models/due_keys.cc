@@ -215,7 +215,6 @@ class DueKeysModel {
 }  // namespace
 
 void test_due_keys(ModelTest& test) {
-  if (test.state().workload.may_lack(kDueKeysLevel)) return;
   for (int round = 0; round < 4 && test.going(); ++round) DueKeysModel(test, round).run();
 }
 

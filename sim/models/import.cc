@@ -87,11 +87,11 @@ class ImportModel final : importer::Scratch, collections::Storage {
       add_key(dump, random_.chance(1, 2) ? kFarMs : rdb::kNever).dump = dump;
     }
     add_key(draw_dump(Type::kString, 1), -kFarMs);
-    std::string hash(1, static_cast<char>(rdb::Encoding::kExpiringHash));
-    collections::add_little_endian(hash, kFarMs, 8);
-    hash += std::string_view("\2\0\1a\1v\1\1b\1v", 11);  // only the second field expires
-    add_key(hash.append(rdb::kVersionBytes + rdb::kChecksumBytes, '\0'), rdb::kNever).is_left_out =
-        true;
+    const std::string hash = rdb::write_dump(
+        Type::kHash, std::vector<collections::Item>{{"a", "v"}, {"b", "v", 0, kFarMs}});
+    add_key(hash, rdb::kNever).dump = hash;
+    file_ += "\xfe\x10";  // selects database 16, which Kahuna lacks
+    add_key(draw_dump(Type::kString, 1), rdb::kNever).is_left_out = true;
     file_ += '\xff';
     collections::add_little_endian(file_, rdb::checksum_of(file_), rdb::kChecksumBytes);
   }
@@ -100,8 +100,7 @@ class ImportModel final : importer::Scratch, collections::Storage {
     importer::WriteOptions options{.if_absent = if_absent_, .commit_bytes = 1500};
     if (trouble_ != Trouble::kNone) options.staging_ttl = kShortStagingTtl;
     importer::KeyWriter writer(test_.client(), options);
-    // At this level no field may expire.
-    importer::PageStore pages(kLargeValuesLevel, random_.next(), this, /*memory_bytes=*/1024);
+    importer::PageStore pages(kCurrentSemanticLevel, random_.next(), this, /*memory_bytes=*/1024);
     const auto on_key = [&](importer::StoredKey key) {
       if (const auto tree = partition::tree_of(key.value); tree && !has_interrupted_)
         first_page_ = partition::page_key(key.name, *tree, 1);
@@ -185,7 +184,7 @@ class ImportModel final : importer::Scratch, collections::Storage {
 
 void test_import(ModelTest& test) {
   test.use_collections();
-  if (!test.state().workload.may_lack(kLargeValuesLevel)) ImportModel(test).run();
+  ImportModel(test).run();
 }
 
 }  // namespace kahuna::sim

@@ -12,8 +12,6 @@ using WatchEventKind = client::Event::What;
 
 KeyModel::KeyModel(ModelTest& test, bool is_ephemeral) : test_(test) {
   for (const char* name : {"/a", "/b", "/c", "/d"}) keys_[bucket() + name];
-  // The first release does not record creations. A listing needs all partitions at a later level.
-  if (test.state().workload.may_lack(kBodiesLevel) && !is_ephemeral) list();
   if (!is_ephemeral) {
     for (const char* name : {"/b/e", "-far"}) keys_[bucket() + name];  // in other buckets
     return;

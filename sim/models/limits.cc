@@ -311,7 +311,6 @@ void test_limits(ModelTest& test) {
   random.chance(1, 2) ? model.read_to_the_limit({.keys_max = 2}, 2) : model.scan_to_the_limit();
   // A hold would keep the deleted keys that a run wants to forget.
   if (test.limits().retention < Duration::seconds(2) &&
-      !test.state().workload.may_lack(kBodiesLevel) &&
       test.limits().forget_after > Duration::seconds(600))
     model.read_past_the_retention();
   if (test.limits().retention < Duration::seconds(5) && test.is_healed() &&

@@ -81,9 +81,7 @@ class LockModel {
 
   // The waiters keep their order.
   void move_leader_under_waiters() {
-    if (waiters_.size() < 2 || test_.limits().has_single_replicas ||
-        test_.state().workload.may_lack(kLockPlacesLevel))
-      return;
+    if (waiters_.size() < 2 || test_.limits().has_single_replicas) return;
     const auto survey = test_.call<client::Survey>("list the partitions", [&](auto done) {
       client::list_partitions(test_.client(), std::move(done));
     });
@@ -242,7 +240,7 @@ class LockModel {
 
   // With the token of a holder, of the newest hold, or of one just before or after it.
   void write_fenced() {
-    if (test_.is_ephemeral() || test_.state().workload.may_lack(kFenceLevel)) return;
+    if (test_.is_ephemeral()) return;
     RandomStream& random = test_.random();
     int64_t token = std::max<int64_t>(newest_token_ + 1 - static_cast<int64_t>(random.below(3)), 0);
     if (!holders_.empty() && random.chance(1, 2)) token = holders_[draw_owner(1, 1)].token;

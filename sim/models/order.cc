@@ -35,7 +35,7 @@ class OrderModel {
     SOMETIMES(sim_model_reader_sees_the_later_write);
     const auto committed = test_.call<std::optional<client::Committed>>(
         "txn: commit", [&](auto done) { txn.commit(std::move(done)); });
-    test_.expect(!committed || reads_snapshots(), kOneOrder);
+    test_.expect(!committed, kOneOrder);
   }
 
   // The bucket is split, and its halves have different leaders if a move succeeds.
@@ -65,13 +65,10 @@ class OrderModel {
     }
     for (const client::Page& page : *pages)
       if (page.items.size() == 2)
-        test_.expect(reads_snapshots() || page.items[0].value.value >= page.items[1].value.value,
-                     kOneOrder, "a page");
+        test_.expect(page.items[0].value.value >= page.items[1].value.value, kOneOrder, "a page");
   }
 
  private:
-  // docs/reference/guarantees.md, One order.
-  bool reads_snapshots() const { return test_.state().workload.may_lack(kConfirmLevel); }
   // An empty value deletes the key.
   void write(client::Client& writer, const std::string& key, const std::string& value) {
     test_.call<client::WriteReply>(fmt::format("write {} '{}'", key, value), [&](auto done) {

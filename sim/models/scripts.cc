@@ -116,9 +116,8 @@ class ScriptModel {
   // Statements without a result. All but the short loop make a node use a fiber.
   Command draw_statement() {
     RandomStream& random = test_.random();
-    const bool has_locks = !test_.is_ephemeral() && !test_.state().workload.may_lack(kFenceLevel);
     const std::string& name = test_.name();
-    const uint64_t dice = random.below(has_locks ? 4 : 2);
+    const uint64_t dice = random.below(test_.is_ephemeral() ? 2 : 4);
     if (dice == 0) return {fmt::format("sleep {}", random.below(30))};
     if (dice == 1)
       return {fmt::format("for i in 1..{} do let r = i end", random.chance(1, 2) ? 500 : 4500)};
@@ -244,7 +243,6 @@ class ScriptModel {
   uint64_t nestings_ = 0;
 };
 
-// Below level 12 ephemeral keys of several buckets are written after the commit, and a crash prevents that.
 void write_both_stores(ModelTest& test) {
   constexpr int kBitsBelowLosses = 32;
   const auto add = [&](const std::string& command, int amount) {
@@ -262,8 +260,6 @@ void write_both_stores(ModelTest& test) {
   const bool is_refused = text.contains("eadd") && test.random().chance(1, 4);
   if (is_refused) text = "begin (decisionDurability=durable) " + text + "commit end";
   const ScriptOutcome outcome = run_model_script(test, text);
-  if (outcome.replayed && test.state().workload.may_lack(kUniqueVersionsLevel))
-    test.abandon();  // its first run may still be writing
   test.expect_equal(outcome.ok(), !is_refused, "whether a script writes ephemeral keys");
   for (const auto& [command, before] : losses) {
     const ScriptOutcome::Item item = add(command, 0);
@@ -347,13 +343,10 @@ void KeyModel::read_after_script(const std::string& name, const ScriptWrite& wri
 }
 
 void test_scripts(ModelTest& test) {
-  const bool keeps_ephemeral_keys =
-      !test.limits().evicts_ephemeral_keys && !test.state().workload.may_lack(kFenceLevel);
+  const bool keeps_ephemeral_keys = !test.limits().evicts_ephemeral_keys;
   KeyModel keys(test, keeps_ephemeral_keys && test.random().chance(1, 3));
   ScriptModel model(test, keys);
-  const bool has_leases = !test.is_ephemeral() &&
-                          !test.state().workload.may_lack(kKeptFieldsLevel) &&
-                          test.random().chance(1, 2);
+  const bool has_leases = !test.is_ephemeral() && test.random().chance(1, 2);
   for (int step = 0; step < 16 && test.going(); ++step) {
     if (step == 5) model.take_snapshot();
     if (test.random().chance(1, 10)) keys.put();

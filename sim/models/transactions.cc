@@ -183,7 +183,7 @@ void KeyModel::run_transaction() {
   if (dice == 4) remove(other);
   const auto ttl_of = [&] { return keys_.at(other).deadline.value_or(ModelTest::Deadline()).ttl; };
   // An extension by the same time may leave the deadline as it is.
-  if (dice == 5 && keys_.at(other).alive && !test_.state().workload.may_lack(kUniqueVersionsLevel))
+  if (dice == 5 && keys_.at(other).alive)
     for (const Duration before = ttl_of(); test_.going() && ttl_of() == before;) extend(other);
   const bool has_changed = attempt.has_changed(other);
 

@@ -8,9 +8,7 @@ void KeyModel::read_at_a_write() {
   const std::string& name = draw_key();
   const Key& key = keys_.at(name);
   // A read below the horizon would abandon the test.
-  if (key.rows.empty() || test_.is_ephemeral() ||
-      test_.state().workload.may_lack(kUniqueVersionsLevel) ||
-      test_.limits().retention < Duration::seconds(10))
+  if (key.rows.empty() || test_.is_ephemeral() || test_.limits().retention < Duration::seconds(10))
     return read(name);
   const Row& row = key.rows[test_.random().below(key.rows.size())];
   if (!row.is_alive()) return;
@@ -29,7 +27,7 @@ void KeyModel::read_at_a_write() {
 }
 
 void KeyModel::expect_unusable(const std::string& name, Timestamp version) {
-  if (test_.is_ephemeral() || test_.state().workload.may_lack(kUniqueVersionsLevel)) return;
+  if (test_.is_ephemeral()) return;
   const auto expect_refusal = [&](const auto& reply) {
     test_.expect(!reply && reply.error().text.contains("unusable"),
                  "a request with an unusable version is refused, and names that cause");

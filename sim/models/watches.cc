@@ -42,8 +42,7 @@ class EventStream {
                            "a watch reports a change promptly");
     if (!test_.wait_for(is_over, kEventUnderFaultsMax)) test_.abandon();
     if (!error_) return;
-    const bool is_kept = !test_.state().workload.may_lack(kBodiesLevel) &&
-                         !may_have_lost_events() && test_.fastest_clock() < kEventsKept;
+    const bool is_kept = !may_have_lost_events() && test_.fastest_clock() < kEventsKept;
     test_.expect(error_->code != ErrorCode::kInvalid, "a watch is accepted", error_->text);
     test_.expect(error_->code != ErrorCode::kTooOld || !is_kept,
                  "a watch does not end as compacted within the retention");
@@ -115,23 +114,12 @@ class WatchModel {
     return text;
   }
 
-  // Below that level the next write of a key may share its version. The reply shows that version,
-  // and a watch after the upgrade shows it as unusable.
-  Timestamp version_in(const client::Event& event) const {
-    if (!test_.state().workload.may_lack(kUniqueVersionsLevel)) return event.version;
-    for (const KeyModel::Row& row : model_.keys().at(event.key).rows)
-      if (row.revision == event.revision.value() && row.event == event.what &&
-          partition::unusable_version(row.version) == event.version)
-        return row.version;
-    return event.version;
-  }
-
   std::string actual(const std::string& name) const {
     std::string text, last;
     for (const client::Event& event : stream_.events) {
       if (event.key != name) continue;
       const int64_t revision = event.revision.value();
-      const std::string line = event_text(event.what, revision, event.value, version_in(event));
+      const std::string line = event_text(event.what, revision, event.value, event.version);
       const bool is_repeat =
           may_repeat_ && line == last &&
           std::ranges::any_of(model_.keys().at(name).rows, [&](const KeyModel::Row& row) {
@@ -189,7 +177,7 @@ void test_old_events(ModelTest& test) {
   const History& history = test.state().history;
   const auto first = std::ranges::find_if(history.operations(), [](const Operation& op) {
     return op.is_register() && op.function == Function::kWrite && op.is_ok() && op.reply.done &&
-           op.reply.version != kNoStamp && op.reply.version > kTimelineBegins.value();
+           op.reply.version != kNoStamp;
   });
   if (first == history.operations().end()) return;
   const Operation write = *first;  // the history grows meanwhile

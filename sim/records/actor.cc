@@ -46,10 +46,6 @@ void Actor::end(Call& call, Result<> outcome) {
   call.outcome = Call::Outcome::kDone;
   call.ended = history.events();
   call.ended_ms = now_ms();
-  // Below that level only the version of a read names one write.
-  if (issuer.state().workload.may_lack(kUniqueVersionsLevel))
-    for (std::vector<Step>* steps : {&call.steps, &call.otherwise})
-      for (Step& step : *steps) step.version.reset();
   history.set_note(call.operation, describe(call));
   if (call.writes()) {
     round.latency_ms = call.ended_ms - call.began_ms + 1;

@@ -17,11 +17,6 @@ void audit_past(Actor& actor) {
                          ? seen_of(step.value, step.revision, step.version, {})
                          : step.before;
   if (!shown.version || !shown.value) return;
-  // Below that level an expiry may share the version of the write before it.
-  if (const int64_t ttl_ms = shown.ttl_ms.value_or(1);
-      ttl_ms > 0 && ttl_ms <= kShortTtlMsMax &&
-      actor.issuer.state().workload.may_lack(kUniqueVersionsLevel))
-    return;
   const client::ReadOptions options{.at = Timestamp(*shown.version)};
   const auto found =
       actor.request<std::optional<client::Found>>(client::read, actor.name(step), options);

@@ -41,8 +41,6 @@ std::string script_text(Actor& actor, const Call& call) {
 }
 
 Result<> note_script_values(Actor& actor, Call& call, const std::vector<std::string>& values) {
-  // An older cluster does not remember a long result for a script that was sent twice.
-  if (values.empty() && actor.issuer.state().workload.may_lack(kKeptRepliesLevel)) return {};
   const auto gets = std::ranges::count(call.steps, Verb::kGet, &Step::verb);
   if (values.size() != call.steps.size() + (2 * gets))
     return actor.reject("results are missing: " + describe(call));

@@ -27,8 +27,7 @@ constexpr Bound kBounds[] = {
     {"vacancies", 0, node::kNodesMax - 1, true},
     {"replicas", 0, raft::kVotersMax, false},
     {"groups", 1, node::kPartitionsMax, true},
-    {"loops", 1, kLoopsMax, false},
-    {"older-level", kFirstSemanticLevel.value(), kCurrentSemanticLevel.value() - 1, false}};
+    {"loops", 1, kLoopsMax, false}};
 
 class ChoiceDraws {
  public:
@@ -76,6 +75,11 @@ class ChoiceDraws {
       return fail(ErrorCode::kInvalid,
                   fmt::format("scenario {} needs secure=on", run_.scenario->name));
     const auto number = parse_number(value);
+    if (name == "older-level" && number != kOldestLiveLevel.value())
+      return fail(ErrorCode::kInvalid,
+                  fmt::format("older-level must be {}, not {}: a rolling upgrade begins at the "
+                              "last release",
+                              kOldestLiveLevel.value(), value));
     for (const Bound& bound : kBounds) {
       if (bound.name != name || !number) continue;
       if (*number < bound.least || *number > bound.most)
@@ -104,11 +108,7 @@ class ChoiceDraws {
     if (!is_named && run_.scenario)
       for (const Family* family : {records::family(), contention::family()})
         workload.share_of(family) = 0;
-    if (spec_.pinned("older-level")) spec_.preset("older-programs", "2");
-    RETURN_IF_ERROR(require_level(etcd::family(), {5, 8, 11}));
-    // Their checkers describe no earlier release.
-    for (const Family* family : {records::family(), contention::family()})
-      RETURN_IF_ERROR(require_level(family, {11}));
+    if (spec_.text("older-level")) spec_.preset("older-programs", "2");
     if (!run_.scenario) raise_small_shares(workload);
     etcd::prepare(spec_, state_);
     // For a scenario's own clients.
@@ -118,21 +118,6 @@ class ChoiceDraws {
         workload.etcd = {.history_seconds = 3600, .progress_interval = Duration::seconds(600)};
     }
     return {};
-  }
-
-  // Limits the level of an older program to those that allow the workload. A pinned one leaves it out.
-  Result<> require_level(const Family* family, const std::vector<uint64_t>& levels) {
-    uint32_t& share = state_.workload.share_of(family);
-    if (share == 0) return {};
-    spec_.preset("older-level",
-                 std::to_string(levels[spec_.stream("older-level").below(levels.size())]));
-    if (parse_number(spec_.pinned("older-level").value_or("")).value_or(levels[0]) >= levels[0])
-      return {};
-    share = 0;
-    const auto focus = spec_.pinned("focus");
-    if (options_.workload.empty() && focus != family->name() && focus != "shared-keys") return {};
-    return fail(ErrorCode::kInvalid, fmt::format("the workload {} needs older-level={} or higher",
-                                                 family->name(), levels[0]));
   }
 
   // A run that lists its faults gets such a fault only on request.
@@ -193,7 +178,6 @@ class ChoiceDraws {
     if (is_large && !cluster.repartitions.on)
       return fail(ErrorCode::kInvalid,
                   fmt::format("more than {} nodes need repartitions=on", raft::kVotersMax));
-    if (is_large) cluster.older_programs = 0;
     make_room_for_contention();
     cluster.upgrades = !run_.scenario && cluster.older_programs > 0 &&
                        state_.workload.total() > state_.workload.mix.total();

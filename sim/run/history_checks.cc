@@ -4,23 +4,11 @@
 #include "sim/workloads/family.h"
 
 namespace kahuna::sim {
-namespace {
 
-Judgement check_plain_keys(const WorkloadState& state, const Lineage& lineage) {
-  if (state.workload.door == Door::kRedis) return check_values(state.history);
-  CheckerOptions options;
-  // Below level 6 a page of a split bucket is only a snapshot.
-  if (state.workload.may_lack(kConfirmLevel))
-    for (const auto& [id, life] : lineage.lives()) options.boundaries.push_back(life.range().start);
-  return check_registers(state.history, options);
-}
-
-}  // namespace
-
-Judgement check_whole_history(const WorkloadState& state, const Lineage& lineage,
-                              const ClockBounds& bounds) {
+Judgement check_whole_history(const WorkloadState& state, const ClockBounds& bounds) {
   const History& history = state.history;
-  Judgement result = check_plain_keys(state, lineage);
+  Judgement result =
+      state.workload.door == Door::kRedis ? check_values(history) : check_registers(history);
   if (result.finding == Finding::kViolation) return result;
   if (result.finding == Finding::kUndecided) result.kind = "undecided";
   if (Judgement stamps = check_stamps(history); stamps.finding == Finding::kViolation)

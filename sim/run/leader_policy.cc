@@ -52,7 +52,7 @@ std::optional<Violation> check_leader_policy(World& world, Cluster& cluster,
   const placement::Leaders leaders = cluster.nodes.leader_policy(core.front());
   if (!leaders.together && leaders.node)
     return Violation{"leaders", "a cluster that spreads its leaders has a gathering node"};
-  if (!workload.workload.may_lack(placement::kGatheringLevel) && leaders.together != policy.gathers)
+  if (leaders.together != policy.gathers)
     return Violation{"leaders", "the cluster has lost the policy of its founding"};
   if (!leaders.together || workload.workload.limits.evicts_ephemeral_keys ||
       cluster.observers.lineage().living().size() > kPartitionsMovedMax)

@@ -241,10 +241,9 @@ class Run {
     if (!going()) return;
     booted_at_ = world_->now();
     cluster_->run_clients();
-    if (may_lose_a_partition() && !choices_.cluster.upgrades) work_in_peace();
+    if (may_lose_a_partition()) work_in_peace();
     if (choices_.peace) world_->run_until(*choices_.peace);
-    const bool awaits_upgrade = choices_.cluster.upgrades && state_.workload.mix.set == 0;
-    if (choices_.peace || state_.workload.rate == 0 || awaits_upgrade) return;
+    if (choices_.peace || state_.workload.rate == 0) return;
     world_->run_until(
         [&] {
           return cluster_->run.stuck() || state_.history.counts().writes_done >= kPeaceWrites;
@@ -272,8 +271,8 @@ class Run {
     report_.healed_from = world_->now();
     // One cut link is survived only by relays, among nodes that are all members and all serve.
     const bool keeps_cut = plan_->has_cut_link() && choices_.cluster.relays &&
-                           choices_.cluster.older_programs == 0 && !cluster_->members.changed() &&
-                           !cluster_->inspector.is_harmed() && was_founded_;
+                           !cluster_->members.changed() && !cluster_->inspector.is_harmed() &&
+                           was_founded_;
     if (keeps_cut) SOMETIMES(sim_link_stays_cut);
     const bool heals_all = choices_.heals_all || keeps_cut || pacing_->lacks_a_success();
     std::vector<size_t> core = draw_core(heals_all);
@@ -348,9 +347,7 @@ class Run {
   }
 
   BadDisks bad_disks() const {
-    if (!choices_.has_bad_disk || choices_.cluster.older_programs > 0 ||
-        choices_.cluster.sessions_spare > 0)
-      return BadDisks::kNone;
+    if (!choices_.has_bad_disk || choices_.cluster.sessions_spare > 0) return BadDisks::kNone;
     return choices_.cluster.slow_disk.after == Duration() ? BadDisks::kAllButHungStores
                                                           : BadDisks::kAll;
   }
@@ -444,7 +441,7 @@ class Run {
     // A table that is smaller than the writes in flight may refuse the last write of a hand-over.
     constexpr size_t kMetaWritesInFlight = 20;
     if (choices_.cluster.operation_records_max <= kMetaWritesInFlight) bounds.first_failover = {};
-    const Judgement found = check_whole_history(state_, cluster_->observers.lineage(), bounds);
+    const Judgement found = check_whole_history(state_, bounds);
     if (found.finding != Finding::kViolation && report_.healthy)
       if (const Judgement errors = check_availability(state_.history, *report_.healthy);
           errors.finding == Finding::kViolation)

@@ -226,13 +226,6 @@ class Liveness {
       cluster_.clients.checker().read(family_, key, std::move(done));
   }
 
-  bool is_upgraded() const {
-    return !workload_.workload.may_lack(kBodiesLevel) || std::ranges::any_of(core_, [&](size_t node) {
-      const auto* meta = cluster_.nodes.state(node, PartitionId(0));
-      return meta && meta->level() == kCurrentSemanticLevel;
-    });
-  }
-
   // Commits one transaction over many partitions. False: none did within the timeout.
   bool transact() {
     constexpr size_t kPartitionsMax = 8;
@@ -240,7 +233,7 @@ class Liveness {
     for (const std::string& key : cluster_.inspector.keys_in(partitions_))
       if (plan.then.size() < kPartitionsMax)
         plan.then.push_back({.what = client::Step::What::kPut, .key = key + "-txn"});
-    if (plan.then.size() < 2 || !is_upgraded()) return true;
+    if (plan.then.size() < 2) return true;
     for (const TrueTime end = world_.now() + patience_; world_.now() < end;) {
       const auto error = std::make_shared<std::optional<ErrorCode>>();
       world_.in_turn(cluster_.clients.checker_handle(), [&] {

@@ -106,7 +106,7 @@ void roll_back(Stage& s, int boots_alone, bool all_restart = false) {
   size_t lead = s.settle();
   size_t old = s.others(lead)[s.random().below(2)];
   DiskImage image = s.image(old);
-  image.entries.erase("progress");  // as an older program leaves it: only its boots expose it
+  image.entries.erase("progress");  // so only its boots expose the copy
   if (all_restart) {
     s.lead_all(lead);
     s.run(Duration::seconds(1));  // the boots so far are on record

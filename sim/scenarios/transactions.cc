@@ -249,42 +249,7 @@ void commit_reuses_an_id(Stage& s) {
   s.prove("the commit has had a coordinator", s.probe("transaction_is_prepared") > 0);
 }
 
-// Level 11 stores the script's outcome in memory, and level 12 looks for it on disk.
-void script_is_sent_again_at_a_higher_level(Stage& s) {
-  s.settle();
-  const size_t last = 2;
-  for (size_t node = 0; node < last; ++node) s.restart(node);
-  s.settle();
-  s.lead_all(0);
-  OwnClients clients(s, {0});
-  const auto add = [](Suspend fiber, Host& host, client::Client& client) -> Result<std::string> {
-    const client::Script script{.text = "let a = eadd 'one/n' 1 eadd 'two/n' 1 return a",
-                                .timeout = Duration::seconds(60)};
-    ASSIGN_OR_RETURN(const auto outcome,
-                     await<Result<client::ScriptOutcome>>(fiber, [&](auto done) {
-                       client::run_script(host, client, script, std::move(done));
-                     }));
-    return outcome.items.empty() ? outcome.reason : outcome.items[0].value.value_or("");
-  };
-  s.prove("a first script runs", clients.succeeds(clients.start(0, add)));
-  s.withhold_answers();
-  const auto second = clients.start(0, add);
-  s.run(Duration::millis(500));
-  s.prove("the level has not risen yet", s.probe("level_rises") == 0);
-  s.restart(last);
-  s.until("the level rises", [&] { return s.probe("level_rises") > 0; });
-  s.run(Duration::seconds(12));
-  s.heal();
-  s.must("the script gets its first result", clients.succeeds(second) && ***second == "2");
-  const auto third = clients.start(0, add);
-  s.must("it has added once", clients.succeeds(third) && ***third == "3");
-}
-
 constexpr Scenario kTransactionsScenarios[] = {
-    {"txn-ephemeral-upgrade", "", "the level rises before a script on ephemeral keys is sent again",
-     "older-programs=1,older-level=11,slow-disk-after-ms=0,"
-     "operation-records-max=65536,ephemeral-bytes=268435456",
-     "", script_is_sent_again_at_a_higher_level},
     {"txn-own-claim", "", "a body writes a claimed key outside of its transaction",
      "slow-disk-after-ms=0", "", body_waits_for_its_own_claim},
     {"txn-reused-id", "", "a commit over two partitions has the request id of an earlier put",

@@ -54,8 +54,6 @@ class EphemeralsGenerator final : public Generator {
     issuer_.ephemeral_client().get(
         key, std::nullopt,
         [this, number, done = std::move(done)](Result<std::optional<client::Value>> found) mutable {
-          if (!found && done && found.error().code == ErrorCode::kVersion)
-            return issuer_.end(number, Reply(), done);
           if (!found) return issuer_.fail(number, found.error(), done);
           Reply reply;
           reply.done = found->has_value();

@@ -127,8 +127,6 @@ Result<> pin_prerequisites(Spec& spec, const std::string& workloads, std::string
   if (faults.empty() || faults == "on" || faults == "off") return {};
   const std::vector<std::string> kinds = split_list(faults);
   if (std::ranges::count(kinds, "aimed") > 0) pin("fault.aimed", "on");
-  // An older program takes no backups.
-  if (std::ranges::count(kinds, "restore") > 0) pin("older-programs", "0");
   pin("rot-journal", std::ranges::count(kinds, "rot-journal") > 0 ? "on" : "off");
   return {};
 }

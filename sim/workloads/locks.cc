@@ -95,9 +95,6 @@ class LocksGenerator final : public Generator {
           if (found == held_.end()) return;
           if (!taken) {
             forget_soon(owner);
-            // Older members know of no locks.
-            if (last && taken.error().code == ErrorCode::kVersion)
-              return issuer_.end(number, {.done = false}, last);
             return issuer_.fail(number, taken.error(), last);
           }
           if (!*taken) {

@@ -2,7 +2,7 @@
 // checker derives their order from the lists.
 //
 //   scripts   over persistent keys, in one partition or in several;
-//   turns     over ephemeral keys of one bucket, each in one turn of its leader, and from level 12 on also over
+//   turns     over ephemeral keys of one bucket, each in one turn of its leader, and also over
 //             keys of both kinds in several buckets: for runs in which no node goes (--faults off --spec heal-all=on).
 //
 // If a script were run a second time after a lost answer, its number would be in a list twice.
@@ -99,21 +99,14 @@ class ScriptsGenerator final : public Generator {
     const uint64_t first = random.below(kScriptKeys),
                    second = (first + 1 + random.below(kScriptKeys - 1)) % kScriptKeys;
     // With only a few records of operations, contended two-phase commits are too old in turn.
-    const Workload& workload = issuer_.state().workload;
     const bool is_mixed = ephemeral_ && random.chance(1, 3) &&
-                          !workload.may_lack(kUniqueVersionsLevel) &&
-                          !workload.limits.drops_operation_records;
+                          !issuer_.state().workload.limits.drops_operation_records;
     const std::string b = key_of(era, second, is_mixed);
     uint64_t which = random.below(10) % 6;
     if (which == 4 && !b.contains('/')) which = 0;
     // A single command can only begin a list, so it takes a new key.
     const std::string a = key_of(era, which == 5 ? kScriptKeys + (arrival / 8) : first, is_mixed);
-    if (!ephemeral_) return run(arrival, which, a, b);
-    // Clusters of older programs have no ephemeral keys, and none is to be looked for at the end.
-    issuer_.ephemeral_client().get(a, std::nullopt,
-                                   [=, this](const Result<std::optional<client::Value>>& found) {
-                                     if (found) run(arrival, which, a, b);
-                                   });
+    run(arrival, which, a, b);
   }
 
   void read(std::string_view key, Issuer::Done done) override {

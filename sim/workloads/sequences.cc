@@ -64,8 +64,6 @@ class SequencesGenerator final : public Generator {
     client::next_numbers(issuer_.client(), name, static_cast<uint64_t>(count), idempotency,
                          [this, number, name, done = std::move(done)](
                              Result<std::optional<client::Numbers>> numbers) mutable {
-                           if (!numbers && done && numbers.error().code == ErrorCode::kVersion)
-                             return issuer_.end(number, {.done = false}, done);
                            if (!numbers) return issuer_.fail(number, numbers.error(), done);
                            Reply reply{.done = numbers->has_value()};
                            if (reply.done) reply.value = (*numbers)->first;

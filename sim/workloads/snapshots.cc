@@ -154,10 +154,7 @@ std::optional<Anomaly> check_strict_snapshots(
 std::optional<Anomaly> check_timestamps(Operations operations) {
   std::erase_if(operations, [](const Operation* op) {
     const bool counts = op->function == Function::kExists || (op->writes && op->reply.done);
-    // Until all of an older cluster's partitions go by the timeline, their versions say nothing.
-    const bool is_timed =
-        op->reply.version != kNoStamp && op->reply.version > kTimelineBegins.value();
-    return !op->is_ok() || !counts || !is_timed;
+    return !op->is_ok() || !counts || op->reply.version == kNoStamp;
   });
   const Operation* highest = nullptr;  // of those that have ended
   std::map<const Operation*, const Operation*> before, closed_before;

@@ -87,7 +87,7 @@ class UsageGenerator final : public Generator {
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
     const std::string key = used_key(draws.below(kUsedKeys));
-    const uint64_t kind = issuer_.state().workload.may_lack(kEvictionLevel) ? 0 : draws.below(36);
+    const uint64_t kind = draws.below(36);
     if (kind >= 30 && has_retention()) return use_brief_key(arrival);
     if (kind >= 20) return use_cache(arrival);
     if (kind < 5) return put(key, arrival, draws.between(1, kUsedValueBytesMax));
@@ -106,9 +106,7 @@ class UsageGenerator final : public Generator {
 
  private:
   bool has_retention() const {
-    const Workload& workload = issuer_.state().workload;
-    return !workload.may_lack(partition::kPrefixRetentionLevel) &&
-           workload.limits.retention.millis() >= int64_t{node::kRetentionMsMin};
+    return issuer_.state().workload.limits.retention.millis() >= int64_t{node::kRetentionMsMin};
   }
 
   void use_brief_key(uint64_t arrival) {

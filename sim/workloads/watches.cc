@@ -64,8 +64,6 @@ class WatchesGenerator final : public Generator {
   void read(std::string_view name, Issuer::Done done) override {
     const std::string key(name);
     const OperationNumber number = issuer_.begin(operation(key, kNoArrival, Function::kRead));
-    // Older members keep no time, so no watch can begin at the present.
-    if (issuer_.state().workload.may_lack(kBodiesLevel)) return issuer_.end(number, Reply(), done);
     auto last = std::make_shared<FinalRead>(FinalRead{number, std::move(done)});
     auto seen = [this, last](const std::vector<client::Event>& events, const std::string&) {
       if (!events.empty()) finish(*last, nullptr);
@@ -151,8 +149,7 @@ class WatchesGenerator final : public Generator {
 
   void note_compacted() {
     SOMETIMES(sim_watch_compacted);
-    // The first release keeps events in memory only.
-    if (issuer_.state().workload.may_lack(kBodiesLevel) || may_have_lost_events()) return;
+    if (may_have_lost_events()) return;
     if (now() - token_time_ > kWatchRetention) return;
     Operation op = operation(watched_, kNoArrival, Function::kRead);
     op.argument = number_;

@@ -90,20 +90,24 @@ TEST(Pacing, EndsAStormInWhichNothingSucceeds) {
   EXPECT_EQ(run(eased.spec.substr(eased.spec.find("storms="))).hash, eased.hash);
 }
 
-TEST(OlderMembers, HaveTheLevelOfEachRelease) {
-  for (const auto& [level, workload] :
-       {std::pair("2", "counters"), {"5", "etcd"}, {"8", "redis"}, {"11", "records,contention"}}) {
-    RunOptions options = small_run_with(
-        std::string("focus=upgrades older-programs=2 holds-level=off older-level=") + level);
+TEST(OlderMembers, ServeEachWorkloadAndAreUpgraded) {
+  for (const char* workload : {"counters", "etcd", "redis", "records,contention"}) {
+    RunOptions options = small_run_with("focus=upgrades older-programs=2 holds-level=off");
     options.workload = workload;
     options.faults = "off";
     const RunReport report = run_seed(options).value();
-    EXPECT_EQ(report.verdict, Verdict::kPass) << level << ": " << report.reason;
-    EXPECT_TRUE(has_reached(report, "level_rises")) << level;
+    EXPECT_EQ(report.verdict, Verdict::kPass) << workload << ": " << report.reason;
+    EXPECT_TRUE(has_reached(report, "level_rises")) << workload;
   }
-  RunOptions refused = small_run_with("older-level=2");
-  refused.workload = "etcd";
-  EXPECT_EQ(run_seed(refused).error().text, "the workload etcd needs older-level=5 or higher");
+}
+
+TEST(OlderMembers, HaveTheLevelOfTheLastRelease) {
+  RunOptions options = small_run_with("older-level=12");
+  options.until = 1;
+  EXPECT_TRUE(run_seed(options));
+  EXPECT_TRUE(run_seed(small_run_with("older-level=11"))
+                  .error()
+                  .text.starts_with("older-level must be 12, not 11"));
 }
 
 TEST(Failure, ShowsTheRequestsOfItsProtocol) {

@@ -95,15 +95,6 @@ TEST(RedisChecker, MovesTheExpiryWithARenamedKey) {
   EXPECT_EQ(finding_of({rename, {{"TTL b", ":-1"}}}), Finding::kViolation);
 }
 
-TEST(RedisChecker, SkipsTheCommandsOfATransactionThatNeedAnUpgrade) {
-  const std::vector<Exchange> multi{{"MULTI", "+OK"},
-                                    {"INCR a", "+QUEUED"},
-                                    {"SADD b x", "+QUEUED"},
-                                    {"EXEC", "*2\r\n:1\r\n-ERR this cluster does not know sets"}};
-  EXPECT_EQ(finding_of({multi, {{"EXISTS a b", ":1"}}}), Finding::kOk);
-  EXPECT_EQ(finding_of({multi, {{"EXISTS a b", ":2"}}}), Finding::kViolation);
-}
-
 TEST(RedisModel, KeepsTheWritesOfAScriptThatFails) {
   Store store;
   Moment moment;

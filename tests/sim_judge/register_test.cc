@@ -1,6 +1,5 @@
 #include <gtest/gtest.h>
 
-#include "kahuna/partition/format/position.h"
 #include "sim/checkers/checker.h"
 #include "sim/checkers/checker_key.h"
 #include "sim/checkers/checker_search.h"
@@ -319,11 +318,6 @@ TEST(Scans, RejectsPageThatMixesMoments) {
   Judgement judgement = check_registers(h.history);
   EXPECT_EQ(judgement.finding, Finding::kViolation);
   EXPECT_EQ(judgement.kind, "snapshot");
-  const auto split_at = [&](std::string_view key) {
-    return check_registers(h.history, {.boundaries = {partition::boundary_before(key)}}).finding;
-  };
-  EXPECT_EQ(split_at("b/y"), Finding::kOk);
-  EXPECT_EQ(split_at("b/z"), Finding::kViolation);
 }
 
 TEST(Scans, RejectsPagesThatContradictEachOther) {

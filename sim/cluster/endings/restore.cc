@@ -329,7 +329,7 @@ Restore::~Restore() {
 }
 
 bool Restore::begin_backup() {
-  if (operator_ || workload_.workload.may_lack(kLargeValuesLevel)) return false;
+  if (operator_) return false;
   machine_.start();
   operator_ = std::make_unique<Operator>(machine_);
   machine_.spawn("backup", [this](Suspend s) { operator_->back_up(s); });

@@ -15,7 +15,7 @@ namespace kahuna::sim {
 std::optional<std::string> RetryChecker::check_recent(const partition::StateMachine& state,
                                                       const Applied& before) {
   auto& recent = recent_[state.descriptor().id];
-  if (state.level() < kKeptRepliesLevel || before.index.next() != state.applied().index ||
+  if (before.index.next() != state.applied().index ||
       (state.range_change() && !state.range_change()->is_split)) {
     recent.clear();
     return std::nullopt;
@@ -40,7 +40,6 @@ std::optional<std::string> RetryChecker::on_apply(const raft::Entry& entry,
   const auto body = Body<split_merge::RangeCommand>::read(bytes);
   const split_merge::Content& content = *(*body)->content();
   const partition::StateRow right = *partition::read_state_value(view_of(content.state()));
-  if (std::min(right.level, state.level()) < kMergedOperationsLevel) return std::nullopt;
   SOMETIMES(sim_checks_the_operations_of_a_merge);
 
   constexpr size_t kRecordBytesMax = 512;

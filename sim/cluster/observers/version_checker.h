@@ -27,7 +27,7 @@ class VersionChecker {
       if (change.bytes == 0 || may_be_no_write) continue;
       const Write before = std::exchange(newest_[change.position], {change.version, entry.index});
       if (before.version != change.version || before.entry >= entry.index ||
-          entry.level < kUniqueVersionsLevel || partition::is_shared_version(change.version))
+          partition::is_shared_version(change.version))
         continue;
       const std::string key = partition::key_of(change.position);
       if (!key.empty() && !key.starts_with(partition::kReservedPrefix))

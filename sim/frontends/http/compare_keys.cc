@@ -363,14 +363,9 @@ void compare_keys(Comparison& test) {
 }
 
 void compare_session(Comparison& test) {
-  // Below level 12 an ephemeral write follows its commit, and may time out behind a slow one.
-  const bool writes_behind = test.state().workload.may_lack(kUniqueVersionsLevel);
-  if (writes_behind) test.timeout = Duration::seconds(8);
   std::vector<SessionBucket> buckets;
   buckets.emplace_back(test, "a/");
-  // Such a write may also be refused as too old, if the run drops its records of operations.
-  if (test.chance(2) && !(writes_behind && test.state().workload.limits.drops_operation_records))
-    buckets.emplace_back(test, "b/");
+  if (test.chance(2)) buckets.emplace_back(test, "b/");
   const Fields session = begin_session(test, {{"LockingType", test.arrival.draw(0, 1)}});
   for (int step = 0; step < 8; ++step)
     buckets[test.arrival.random.below(buckets.size())].step(session);
@@ -381,8 +376,7 @@ void compare_session(Comparison& test) {
 
 // Two sessions add to one ephemeral counter, and each writes another key. Both commit at once.
 void compare_rival_sessions(Comparison& test) {
-  const Workload& workload = test.state().workload;
-  if (workload.may_lack(kUniqueVersionsLevel) || workload.limits.evicts_ephemeral_keys) return;
+  if (test.state().workload.limits.evicts_ephemeral_keys) return;
   const Fields counter{{"Key", test.name + "c/n"}, {"Durability", 0}};
   const int64_t first = test.compat(kSetKey, joined(counter, {{"Value", "0"}}))["Revision"].number;
   const auto get = [&](const Fields& key) {

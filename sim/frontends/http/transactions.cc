@@ -227,10 +227,7 @@ Result<> send_script(Arrival& arrival, Recorded& txn) {
       const Message reply,
       arrival.call(kRunScript,
                    script_request(text, {{"@a", a}, {"@b", b}, {"@suffix", txn.suffix()}})));
-  // An older cluster does not remember a long result for a script that a node has sent twice.
   const Fields values = reply.all("Values");
-  const bool may_forget = arrival.caller.issuer().state().workload.may_lack(kKeptRepliesLevel);
-  if (appends && values.empty() && may_forget) return {};
   txn.forget_steps();
   txn.note_read(a, values.size() == 2 ? values[0]["Value"].text : "missing");
   txn.note_read(b, reply["Values"]["Value"].text);

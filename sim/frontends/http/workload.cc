@@ -104,7 +104,7 @@ class HttpGenerator final : public Generator {
     return true;
   }
 
-  // All hosts together begin one comparison in two seconds, or three in a directed run. The models describe level 11 and later.
+  // All hosts together begin one comparison in two seconds, or three in a directed run.
   void compare_if_due(uint64_t arrival, RandomStream random) {
     constexpr std::array kModels{compare_keys,          compare_keys,         compare_session,
                                  compare_session,       compare_locks,        compare_leases,
@@ -113,9 +113,7 @@ class HttpGenerator final : public Generator {
                                  compare_rival_sessions};
     constexpr uint64_t kUsersMax = 6;  // of all hosts; their record must fit into a small segment
     const Workload& workload = issuer_.state().workload;
-    if (workload.may_lack(kLargeTransactionsLevel) ||
-        (next_comparison_ && caller().now() < *next_comparison_))
-      return;
+    if (next_comparison_ && caller().now() < *next_comparison_) return;
     next_comparison_ = caller().now() + Duration::millis(workload.is_directed ? 700 : 2000) *
                                             static_cast<int64_t>(workload.clients);
     auto* model = kModels.at(random.below(kModels.size()));

@@ -16,7 +16,7 @@ bool is_unavailable(const Value& reply) {
   for (const char* start : {"NOTSENT", "CLUSTERDOWN", "TRYAGAIN", "LOADING", "ERR max number of",
                             "ERR the command reads too much"})
     if (reply.text.starts_with(start)) return true;
-  return reply.is_unknown() || reply.needs_upgrade();
+  return reply.is_unknown();
 }
 
 }  // namespace
@@ -35,11 +35,9 @@ Call Caller::begin(std::string_view key, uint64_t arrival, bool writes) {
 }
 
 bool Caller::end(Call& call, const Value& reply, Issuer::Done done) {
-  // A transaction in which only some commands were refused counts as unknown.
-  const auto refused = std::ranges::count_if(reply.items, &Value::needs_upgrade);
-  if (reply.is_unknown() || (refused > 0 && refused < std::ssize(reply.items))) {
+  if (reply.is_unknown()) {
     issuer.give_up(call.operation, {ErrorCode::kUnknown, reply.text}, done);
-  } else if (reply.is_error() || refused > 0) {
+  } else if (reply.is_error()) {
     call.outcome = Call::Outcome::kRefused;
     issuer.give_up(call.operation, {ErrorCode::kUnavailable, reply.text}, done);
   } else {

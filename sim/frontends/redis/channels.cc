@@ -34,9 +34,8 @@ void add_notification(Subscription& subscription, const std::string& channel, st
   subscription.received.emplace_back(event_channel(database, event), std::to_string(number));
 }
 
-std::string draw_channel(const Caller& caller, RandomStream& random) {
-  const bool has_shards = !caller.issuer.state().workload.may_lack(kNotificationsLevel);
-  return fmt::format("{}{}", Channels::kPrefix, random.below(has_shards ? 3 : 2));
+std::string draw_channel(RandomStream& random) {
+  return fmt::format("{}{}", Channels::kPrefix, random.below(3));
 }
 
 // The last command decides whether the message leaves. A DISCARD or an EXEC that answers nil drops it.
@@ -98,8 +97,7 @@ std::optional<std::string> check_subscription(const Transcript& transcript,
         std::exchange(last_of_publisher[message.publisher], number) > number)
       return gets("behind a later one of the same connection");
   }
-  if (const Message* skipped = first_missed(transcript, subscription, &last_of_publisher);
-      skipped && !subscription.may_skip)
+  if (const Message* skipped = first_missed(transcript, subscription, &last_of_publisher))
     return fmt::format("misses the message of #{}, and gets a later one of the same connection",
                        skipped->call.operation);
   const Message* missed =
@@ -186,13 +184,11 @@ void Channels::unsubscribe(Suspend s, uint64_t arrival, RandomStream& random) {
 }
 
 void Channels::subscribe(Suspend s, uint64_t arrival, RandomStream& random) {
-  const Workload& workload = caller_.issuer.state().workload;
-  const bool wants_events = !workload.may_lack(kNotificationsLevel) && random.chance(1, 3);
+  const bool wants_events = random.chance(1, 3);
   const bool is_pattern = wants_events || random.chance(1, 2);
   const size_t messages_max = random.chance(1, 4) ? random.between(1, 20) : SIZE_MAX;
   Subscription& subscription = caller_.transcript().subscriptions.emplace_back(
-      caller_.begin(kPrefix, arrival, false), is_pattern ? "" : draw_channel(caller_, random));
-  subscription.may_skip = workload.may_lack(kGapNoticeLevel);
+      caller_.begin(kPrefix, arrival, false), is_pattern ? "" : draw_channel(random));
   // Also runs when the fiber is cancelled.
   const auto disconnect = [](Subscription* its) { its->is_connected = false; };
   const std::unique_ptr<Subscription, decltype(disconnect)> guard(&subscription);
@@ -240,7 +236,7 @@ void Channels::publish(Suspend s, Connection& connection, uint64_t arrival, uint
   for (uint64_t left = random.between(1, 4); left > 0; --left) {
     const std::string text = std::to_string(messages.size());
     Message& message = messages.emplace_back(caller_.begin(kPrefix, arrival),
-                                             draw_channel(caller_, random), publisher);
+                                             draw_channel(random), publisher);
     for (Command& command : draw_publish(message.channel, text, random))
       commands.push_back(std::move(command));
     last_commands.emplace_back(&message, commands.size() - 1);

@@ -182,8 +182,7 @@ class SessionChecker {
       Value replies = Value::list({});
       for (const Command& command : queue->commands) {
         const size_t i = replies.items.size();
-        const bool is_skipped =
-            i < reply.items.size() && (reply.items[i].needs_upgrade() || is_open_listing(command));
+        const bool is_skipped = i < reply.items.size() && is_open_listing(command);
         moment.reply = &item_of(reply, i);
         replies.items.push_back(is_skipped ? reply.items[i] : apply(store, command, moment));
       }

@@ -166,8 +166,7 @@ void run_database_round(Suspend s, Caller& caller, uint64_t arrival, RandomStrea
 bool awaits_first_flush(const Caller& caller) {
   const Workload& workload = caller.issuer.state().workload;
   const bool has_other_clients = workload.opens_all_ports || workload.door == Door::kRedis;
-  return caller.transcript().flushes_first && !has_other_clients &&
-         !workload.may_lack(kDatabasesLevel);
+  return caller.transcript().flushes_first && !has_other_clients;
 }
 
 void run_first_flush(Suspend s, Caller& caller, uint64_t arrival, RandomStream& random) {

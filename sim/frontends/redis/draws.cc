@@ -26,8 +26,7 @@ class Drawer {
         kind_(options.kind),
         database_(options.database),
         id_ms_(1 + options.pipelines / 8),
-        wall_ms_(options.wall_ms),
-        is_below_level_8_(options.is_below_level_8) {}
+        wall_ms_(options.wall_ms) {}
 
   void add(std::string_view pattern) {
     for (const std::string& each : split_list(pattern, ';')) commands.push_back(fill(each));
@@ -55,7 +54,7 @@ class Drawer {
     }
     add("MULTI");
     add_commands(1, 4, /*is_queued=*/true);
-    if (!is_below_level_8_ && random_.chance(1, 16)) add("KEYS $*");
+    if (random_.chance(1, 16)) add("KEYS $*");
     add("EXEC|EXEC|EXEC|EXEC|DISCARD");
     add_commands(0, 2);
   }
@@ -72,7 +71,7 @@ class Drawer {
     if (kind_ == Kind::kStream)
       return add_timed(random_.chance(1, 5) ? one_of(kRareStreamPatterns)
                                             : one_of(kStreamPatterns));
-    if (!is_below_level_8_ && random_.chance(1, 6)) return add_rare_command();
+    if (random_.chance(1, 6)) return add_rare_command();
     commands.push_back(collection_command());
   }
 
@@ -94,8 +93,7 @@ class Drawer {
   std::vector<Command> commands;
 
  private:
-  static constexpr uint64_t kShares = 208, kOlderShares = 160, kCounterKey = 2, kHashKey = 3,
-                            kFirstLockKey = 4;
+  static constexpr uint64_t kShares = 208, kCounterKey = 2, kHashKey = 3, kFirstLockKey = 4;
 
   template <class Items>
   std::ranges::range_value_t<Items> one_of(const Items& items) {
@@ -103,7 +101,6 @@ class Drawer {
   }
 
   void add_command(uint64_t share, bool is_queued) {
-    if (is_below_level_8_) share %= is_queued ? 86 : kOlderShares;
     if (share < 25) return add(one_of(kStringPatterns));
     if (share < 37) return add(one_of(kNumberPatterns));
     if (share < 52) return add(one_of(kHashPatterns));
@@ -114,7 +111,7 @@ class Drawer {
     if (share < 100) return add_lock_script(is_queued);
     if (share < 144) return add_collection_command();
     if (share < 152) return add(one_of(kWholeKeyPatterns));
-    if (share < kOlderShares) return add_collection_script();
+    if (share < 160) return add_collection_script();
     if (share < 174) {
       if (share < 168 || random_.chance(1, 2)) add(one_of(kBitPatterns));
       if (share >= 168) add(one_of(kSubstringPatterns));
@@ -137,13 +134,13 @@ class Drawer {
   }
 
   Command collection_command() {
-    if (!is_below_level_8_ && kind_ != Kind::kStream && random_.chance(1, 5))
+    if (kind_ != Kind::kStream && random_.chance(1, 5))
       return fill(one_of(kFurtherPatterns[size_t(kind_) - 1]));
     return fill(one_of(kCollectionPatterns[size_t(kind_) - 1]));
   }
 
   void add_collection_script() {
-    const bool fails = is_below_level_8_ || random_.chance(1, 4);
+    const bool fails = random_.chance(1, 4);
     const Command first = collection_command();
     Command command{"EVAL", fails ? kFailingScript : kTwoCommandsScript};
     const auto append = [&](const Command& words) {
@@ -301,7 +298,6 @@ class Drawer {
   const int database_;
   const uint64_t id_ms_;  // of new entries of streams
   const std::optional<int64_t> wall_ms_;
-  const bool is_below_level_8_;
   const uint64_t favourite_ = random_.below(kShares);
 };
 

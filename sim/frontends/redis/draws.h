@@ -18,9 +18,6 @@ struct DrawOptions {
   size_t session = 0;
   Kind kind = Kind::kHash;         // of the large collections
   std::optional<int64_t> wall_ms;  // none: no command names a time of day
-  // A cluster with older members may refuse one command of a transaction and run the others. The
-  // checker cannot follow that without the reply, so transactions then keep to old commands.
-  bool is_below_level_8 = false;
   int database = 0;
   uint64_t pipelines = 0;  // so far in the session; the ids of its streams rise with them
 };

@@ -61,9 +61,8 @@ void run_heavy_script(Suspend s, Caller& caller, uint64_t arrival, RandomStream&
 
 void Limiter::burst(Suspend s, uint64_t arrival, RandomStream& random) {
   constexpr size_t kPaddedCountsMax = 30;  // bounds the bytes of a run
-  const bool is_padded = caller_.transcript().counts.size() < kPaddedCountsMax &&
-                         !caller_.issuer.state().workload.may_lack(kLargeValuesLevel) &&
-                         random.chance(1, 6);
+  const bool is_padded =
+      caller_.transcript().counts.size() < kPaddedCountsMax && random.chance(1, 6);
   for (uint64_t left = random.between(2, 6); left > 0; --left)
     s.fibers().spawn("redis limiter", [this, arrival, is_padded,
                                        its = random.split("limiter", left)](Suspend w) mutable {
@@ -72,10 +71,7 @@ void Limiter::burst(Suspend s, uint64_t arrival, RandomStream& random) {
     });
   if (caller_.transcript().counts.empty() && random.chance(1, 3))
     return run_heavy_script(s, caller_, arrival, random);
-  // Beside older members a script stays on its node.
-  if (caller_.transcript().has_limiter_script ||
-      caller_.issuer.state().workload.may_lack(kDatabasesLevel))
-    return;
+  if (caller_.transcript().has_limiter_script) return;
   Call load = caller_.begin(kHotKey, arrival, false);
   const std::array commands{Command{"SCRIPT", "LOAD", kLimiterScript}};
   if (caller_.end(load, caller_.send(s, commands, random)))

@@ -51,8 +51,7 @@ inline constexpr std::string_view kSortedSetPatterns[] = {
 inline constexpr std::string_view kWholeKeyPatterns[] = {
     "RENAME|RENAMENX $C $C", "RENAME $7 $6", "COPY $6 $7 _|REPLACE", "COPY $C $C REPLACE",
     "RENAME|RENAMENX|COPY $S $S", "DEL|UNLINK $C", "PEXPIRE $C 1|30|300", "SET $C $V PX 200"};
-// A cluster with older members gets none of the following patterns. $b is a key of bits, $o an offset,
-// $d the spare database and $D that of the session.
+// $b is a key of bits, $o an offset, $d the spare database and $D that of the session.
 inline constexpr std::string_view kBitPatterns[] = {
     "SETRANGE $b $s $V", "SETBIT $b $o $B", "SETBIT $b $o 1", "GETBIT $b $o", "BITCOUNT $b",
     "BITOP AND|OR|XOR $b $8 $9", "BITFIELD $b INCRBY u8 $o $I", "SET $b $V $X", "PSETEX $b $P $V",

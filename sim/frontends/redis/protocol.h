@@ -41,8 +41,6 @@ struct Value {
   bool is_unknown() const {
     return type == Type::kNoReply || (is_error() && text.starts_with("ERR outcome unknown"));
   }
-  // A node of an older level keeps the cluster from serving the command.
-  bool needs_upgrade() const { return is_error() && text.contains("this cluster does not know"); }
 };
 
 inline const Value kMissingReply;

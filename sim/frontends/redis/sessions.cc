@@ -67,14 +67,12 @@ int64_t Sessions::wall_ms() const {
 }
 
 DrawOptions Sessions::take_session(RandomStream& random) {
-  const bool is_below_level_8 = issuer_.state().workload.may_lack(kDatabasesLevel);
   if (idle_.empty()) {
     idle_.push_back(transcript().sessions.size());
     Session& fresh = transcript().sessions.emplace_back();
     fresh.kind = Kind(random.between(uint64_t(Kind::kHash), uint64_t(Kind::kSortedSet)));
-    if (!issuer_.state().workload.may_lack(kStreamsLevel) && random.chance(1, 4))
-      fresh.kind = Kind::kStream;
-    if (awaits_first_flush(caller_) || (!is_below_level_8 && random.chance(1, 3)))
+    if (random.chance(1, 4)) fresh.kind = Kind::kStream;
+    if (awaits_first_flush(caller_) || random.chance(1, 3))
       fresh.database = int(random.between(kSpareDatabase + 1, 15));
   }
   const size_t session = idle_.back();
@@ -82,7 +80,6 @@ DrawOptions Sessions::take_session(RandomStream& random) {
   return {session,
           transcript().sessions[session].kind,
           transcript().has_right_clocks ? std::optional(wall_ms()) : std::nullopt,
-          is_below_level_8,
           transcript().sessions[session].database,
           transcript().sessions[session].pipelines.size()};
 }
@@ -91,7 +88,7 @@ void Sessions::send_pipelines(Suspend s, uint64_t arrival, RandomStream& random)
   for (uint64_t left = random.between(1, 4); left > 0 && !pool_.is_stopped(); --left) {
     const DrawOptions options = take_session(random);
     const Session& session = transcript().sessions[options.session];
-    if (session.pipelines.size() < 2 && !options.is_below_level_8 && random.chance(1, 2)) {
+    if (session.pipelines.size() < 2 && random.chance(1, 2)) {
       fill(s, options, arrival, random);
     } else {
       std::vector<Command> commands = draw_pipeline(random, options);

@@ -114,7 +114,6 @@ struct Subscription {
   std::vector<std::pair<std::string, std::string>> received;  // channels and texts
   bool is_connected = true;
   bool has_settled = false;  // it stayed connected for long after healing
-  bool may_skip = false;     // the cluster may be below level 9
 };
 
 struct Transcript {

@@ -38,9 +38,8 @@ class RedisGenerator final : public Generator {
       if ((percent < 42 || awaits_first_flush(caller_)) && skips_private_round(random)) return;
       if (percent >= 36 && percent < 42 && !issuer_.state().workload.may_lack(kListingReadsLevel))
         return run_listing_race(s, caller_, arrival, random);
-      if (percent < 6 && !issuer_.state().workload.may_lack(kDatabasesLevel))
-        return run_database_round(s, caller_, arrival, random);
-      if (percent < 14 && !issuer_.state().workload.may_lack(kHeldKeysLevel))
+      if (percent < 6) return run_database_round(s, caller_, arrival, random);
+      if (percent < 14)
         return percent < 10 ? run_value_round(s, caller_, arrival, random)
                             : moves_.round(s, arrival, random);
       if (percent < 42 || awaits_first_flush(caller_))
@@ -48,8 +47,7 @@ class RedisGenerator final : public Generator {
       if (RandomStream its = random.split("streams", 0); its.chance(1, 6))
         streams_.round(s, arrival, its);
       if (pool_.is_stopped()) return;
-      if (percent >= 98 && !issuer_.state().workload.may_lack(kDatabasesLevel))
-        return run_dialogue(s, caller_, arrival, random);
+      if (percent >= 98) return run_dialogue(s, caller_, arrival, random);
       if (percent < 51) return lists_.send_pipeline(s, arrival, random);
       if (percent < 57) return lists_.check_and_set(s, arrival, random);
       if (percent < 63) return lists_.race(s, arrival, random);
@@ -157,8 +155,7 @@ void prepare(const Spec& spec, WorkloadState& state, const FaultSet& faults,
   const auto transcript = std::make_shared<Transcript>(has_right_clocks);
   constexpr uint32_t kSteadyPpbMax = 1'000'000;
   transcript->has_steady_clocks = has_right_clocks && world.clock.drift_ppb_max <= kSteadyPpbMax;
-  transcript->keeps_deletions = !state.workload.may_lack(kQueueLevel) &&
-                                state.workload.limits.forget_after > Duration::seconds(600);
+  transcript->keeps_deletions = state.workload.limits.forget_after > Duration::seconds(600);
   transcript->queue_rounds =
       spec.stream("redis-queues").below(Queues::kStyles) * Queues::kRoundsPerEra;
   transcript->flushes_first = spec.stream("redis-flush").chance(2, 3);

@@ -531,7 +531,6 @@ Value apply(Store& store, const Command& command, Moment& moment) {
 }
 
 bool is_command_error(const Value& reply) {
-  if (reply.needs_upgrade()) return false;
   for (const char* start : {kWrongType,
                             kSyntax,
                             kNoInteger,
