@@ -94,6 +94,8 @@ struct Limits {
   // Entries and rows of a later level need a newer program. Lower than what this one knows: it
   // plays an older one.
   SemanticLevel level_max = kCurrentSemanticLevel;
+  // A founder records at most this level. Lower: the cluster looks like one of an earlier release.
+  SemanticLevel founding_level = kCurrentSemanticLevel;
 };
 
 // A split or a merge (split_merge.h), as the partition on the left has applied it.
