@@ -99,6 +99,7 @@ constexpr std::pair<std::string_view, std::string_view> kPlain[] = {
     {"fault.clients_too", "off"},
     {"fault.aimed", "off"},
     {"older-programs", "0"},
+    {"founding-level", "0"},
 };
 
 class Minimiser {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "kahuna/node/api/frontend_api.h"
+
 namespace kahuna::sim {
 
 Cluster::Cluster(World& world, const ClusterOptions& options, WorkloadState& workload)
@@ -47,8 +49,14 @@ void Cluster::before_start(size_t node) {
 
 std::unique_ptr<node::Node> Cluster::start_node(size_t node, Host& host) {
   crashes.crash_while_flushing(node);
+  node::Options options = node_options(node);
+  options.open_door = [this, node, open = std::move(options.open_door)](
+                          Host& its, Fibers& fibers, node::FrontendApi& service) {
+    observers.on_open(node, service.view());
+    return open(its, fibers, service);
+  };
   return node::Node::start(
-      host, node_options(node), [this, node](Error error) { on_fatal(node, error); },
+      host, std::move(options), [this, node](Error error) { on_fatal(node, error); },
       restored_.empty() ? observers.of(node) : nullptr);
 }
 

@@ -151,6 +151,11 @@ ClusterOptions draw_cluster(Spec& spec) {
   if (spec.flag("stops-promptly", 0, 100)) o.stop_max = Duration::seconds(8);
   o.restart_max = spec.duration_log("restart-max", Duration::millis(60), Duration::seconds(5));
   o.older_programs = spec.pick("older-programs", {{0, 85}, {1, 10}, {2, 5}});
+  // The levels of earlier releases; 0 is that of the founders' program.
+  const uint32_t each = o.older_programs == 0 ? 3 : 0;
+  if (const uint64_t level =
+          spec.pick("founding-level", {{0, 88}, {2, each}, {5, each}, {8, each}, {11, each}}))
+    o.founding_level = SemanticLevel(level);
   o.holds_level = spec.flag("holds-level", 1, 3);
   o.event_bytes = spec.pick("event-bytes", {{size_t{64} << 20, 3}, {20'000, 1}});
   o.retention =
@@ -309,7 +314,9 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
   workload.attempt_timeout = std::max(workload.attempt_timeout, slow * 3 + held);
   // Three signs of life stay away, and then a quiet leader finds that it has no majority.
   workload.cut_off_detection = options.sign_of_life_interval * 4 + raft.election_timeout_max * 2;
-  if (options.older_programs > 0) workload.first_level = kOldestLiveLevel;
+  workload.first_level = options.older_programs > 0
+                             ? kOldestLiveLevel
+                             : std::max(options.founding_level, kOldestLiveLevel);
   options.request_timeout = std::max(options.request_timeout, slow * 6 + held * 2);
   // The last tenth of this timeout must hold the four steps of a commit.
   options.redis_leader_timeout = std::clamp(slow * 40, options.redis_leader_timeout, Duration::seconds(10));
@@ -404,6 +411,7 @@ node::Options Cluster::node_options(size_t node) {
   o.limits.index_step = options_.index_step;
   o.reply_bytes = options_.reply_bytes;
   if (upgrades.is_older(node)) o.limits.level_max = kOldestLiveLevel;
+  o.limits.founding_level = options_.founding_level;
   o.holds_level = options_.holds_level && !upgrades.is_older(node);
   o.journal.pending_bytes_max = options_.journal_pending_bytes;
   o.journal.recovery_bytes_max = options_.recovery_bytes;

@@ -86,6 +86,9 @@ struct ClusterOptions {
   // hold the cluster's level down, so no disk is harmed until the level has risen.
   bool upgrades = false;
   bool holds_level = false;  // newer programs start with --hold-level
+  // Below kOldestLiveLevel, the cluster looks like one of an earlier release after a full stop. Its
+  // nodes then refuse older programs, so a run has either those or a lower founding level.
+  SemanticLevel founding_level = kCurrentSemanticLevel;
   // The permitted targets of damage (fault_atlas.h).
   FaultAtlas::Mode atlas = FaultAtlas::Mode::kNodes;
   bool garbles_pages = false;   // at power losses

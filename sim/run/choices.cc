@@ -27,7 +27,8 @@ constexpr Bound kBounds[] = {
     {"vacancies", 0, node::kNodesMax - 1, true},
     {"replicas", 0, raft::kVotersMax, false},
     {"groups", 1, node::kPartitionsMax, true},
-    {"loops", 1, kLoopsMax, false}};
+    {"loops", 1, kLoopsMax, false},
+    {"founding-level", 0, kCurrentSemanticLevel.value(), false}};
 
 class ChoiceDraws {
  public:
@@ -108,6 +109,7 @@ class ChoiceDraws {
     if (!is_named && run_.scenario)
       for (const Family* family : {records::family(), contention::family()})
         workload.share_of(family) = 0;
+    if (spec_.pinned("founding-level").value_or("0") != "0") spec_.preset("older-programs", "0");
     if (spec_.text("older-level")) spec_.preset("older-programs", "2");
     if (!run_.scenario) raise_small_shares(workload);
     etcd::prepare(spec_, state_);
@@ -172,6 +174,10 @@ class ChoiceDraws {
 
   Result<> fit_cluster() {
     ClusterOptions& cluster = run_.cluster;
+    if (cluster.older_programs > 0 && cluster.founding_level < kOldestLiveLevel)
+      return fail(ErrorCode::kInvalid,
+                  "this founding-level needs older-programs=0, since the nodes of such a cluster "
+                  "refuse older programs");
     const bool is_large = cluster.nodes > raft::kVotersMax;
     cluster.repartitions =
         draw_repartitions(spec_, is_large || run_.faults.has(FaultKind::kReshape));

@@ -100,10 +100,11 @@ bool HealthyPhase::is_whole(const std::vector<size_t>& core) {
   for (const size_t node : cluster_.nodes.all())
     if (!cluster_.members[node].vacant) members.push_back(node);
   Inspector& inspector = cluster_.inspector;
+  const bool may_stay_older = choices_.cluster.older_programs > 0 && !choices_.cluster.upgrades;
   return std::ranges::includes(core, members) && inspector.all_booted(members) &&
          (!cluster_.members.changed() || inspector.members_settled()) &&
          inspector.repaired(members) && !inspector.reports_damage() &&
-         serves_all(cluster_, members) && (!choices_.cluster.upgrades || has_current_level());
+         serves_all(cluster_, members) && (may_stay_older || has_current_level());
 }
 
 // Clients of frontends choose a node by its number, so a member stands in for a vacant machine.

@@ -101,6 +101,7 @@ std::string RunReport::last_line(uint64_t seed) const {
 namespace {
 
 constexpr Duration kPeaceMax = Duration::seconds(60);
+constexpr Duration kLevelRiseMax = Duration::seconds(60);  // in a whole, healed cluster
 constexpr uint64_t kPeaceWrites = 3;
 // Clients go on for so long while a workload has no success after healing.
 constexpr Duration kHealedOvertime = Duration::seconds(120);
@@ -291,11 +292,13 @@ class Run {
         *world_, *cluster_, state_, core, choices_.world.network.give_up_max,
         is_whole ? bad_disks() : BadDisks::kNone, takes_faults && choices_.has_silent_leader,
         takes_faults ? choices_.slow_sync : Duration());
-    // A scenario may change the policy, or pin leaders.
+    // A scenario may change the policy, pin leaders, or hold the level.
     if (!violation && going() && is_whole && !choices_.scenario && !cluster_->members.changed() &&
-        !cluster_->inspector.is_harmed() && serves_all(*cluster_, core))
-      violation = check_leader_policy(*world_, *cluster_, state_,
-                                      choices_.cluster.repartitions.policy, core);
+        !cluster_->inspector.is_harmed() && serves_all(*cluster_, core)) {
+      violation = await_current_level(core);
+      if (!violation && going())
+        violation = check_leader_policy(*world_, *cluster_, state_, founded_policy(), core);
+    }
     if (!violation && going() && (restore_ || choices_.ending != RunEnding::kNone) && !keeps_cut &&
         serves_all(*cluster_, core))
       violation = restore_ ? restore_->run(core) : run_ending(core);
@@ -311,6 +314,33 @@ class Run {
       return;
     }
     cluster_->run.report(violation->kind, violation->text);
+  }
+
+  // `core` has all members. Unless a hold or an older program prevents it, the level rises.
+  std::optional<Violation> await_current_level(const std::vector<size_t>& core) {
+    const auto is_older = [this](size_t node) { return cluster_->upgrades.is_older(node); };
+    if (!state_.workload.may_lack(kCurrentSemanticLevel) || choices_.cluster.holds_level ||
+        std::ranges::any_of(core, is_older))
+      return std::nullopt;
+    SOMETIMES(sim_awaits_the_current_level);
+    const auto has_risen = [this](size_t node) {
+      const auto* meta = cluster_->nodes.state(node, PartitionId(0));
+      return meta && meta->level() == kCurrentSemanticLevel;
+    };
+    const auto is_over = [&] {
+      return cluster_->run.stuck() || std::ranges::any_of(core, has_risen);
+    };
+    if (is_over() || world_->run_until(is_over, world_->now() + kLevelRiseMax)) return std::nullopt;
+    return Violation{"level", fmt::format("the level did not rise to {} within {}\n{}",
+                                          kCurrentSemanticLevel.value(), to_string(kLevelRiseMax),
+                                          cluster_->inspector.describe())};
+  }
+
+  // The clusters of releases before 0.5.0 spread their leaders.
+  placement::Policy founded_policy() const {
+    placement::Policy policy = choices_.cluster.repartitions.policy;
+    if (choices_.cluster.founding_level < kOldestLiveLevel) policy.gathers = false;
+    return policy;
   }
 
   std::optional<Violation> run_ending(const std::vector<size_t>& core) {

@@ -129,14 +129,9 @@ void spreads_for_ephemeral_keys(Stage& s) {
 
 void gathers_after_an_upgrade(Stage& s) {
   s.settle();
-  s.send_command("together");
-  s.run(Duration::seconds(1));
-  for (size_t node = 0; node < s.nodes(); ++node) {
-    s.restart(node);
-    s.writes_go_on("clients write");
-  }
-  s.until("the level rises", [&] {
-    return s.state(0, kMeta) != nullptr && s.state(0, kMeta)->level() >= placement::kGatheringLevel;
+  s.writes_go_on("clients write");
+  s.must("the level rises", [&] {
+    return s.state(0, kMeta) != nullptr && s.state(0, kMeta)->level() == kCurrentSemanticLevel;
   });
   s.run(Duration::seconds(5));
   s.must("the cluster keeps its policy", !s.leader_policy(0).together);
@@ -166,8 +161,8 @@ constexpr Scenario kGatheringScenarios[] = {
     {"gather-ephemeral", "", "ephemeral keys outgrow the gathering node, and none is lost",
      KAHUNA_GATHERING_SPEC ",ephemeral-bytes=110000,loops=1,loops-vary=off", "",
      spreads_for_ephemeral_keys},
-    {"gather-upgrade", "", "an upgraded cluster gathers its leaders only on a command",
-     KAHUNA_GATHERING_SPEC ",older-programs=1,older-level=11", "", gathers_after_an_upgrade},
+    {"gather-upgrade", "", "a cluster of an earlier release gathers its leaders only on a command",
+     KAHUNA_GATHERING_SPEC ",founding-level=11", "", gathers_after_an_upgrade},
 };
 
 #undef KAHUNA_GATHERING_SPEC

@@ -349,7 +349,7 @@ inline constexpr std::string_view kScenarioSpec =
     "answer-bytes-max=16777216,vacancies=0,guards-growth=off,flushes-take-time=off,older-programs=0,counters=0,"
     "redis=0,etcd=0,usage=0,"
     "rest=0,grpc=0,"
-    "relays=off,holds-level=off,"
+    "relays=off,holds-level=off,founding-level=0,"
     "secure=off,protocol=native,locks=0,sequences=0,ephemerals=0,watches=0,"
     "bank=0,append=0,skew=0,counter=0,inserts=0,order=0,append-si=0,scripts=0,"
     "repartitions=off,fault.repartition=off,replicas=0,thin-partitions=on,zones=0,balances=off,"

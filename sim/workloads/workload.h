@@ -102,7 +102,7 @@ struct Workload {
   uint64_t value_bytes_max = 128;
   uint32_t blank_percent = 0;
   bool is_directed = false;  // it has few workloads, so each may cost more
-  SemanticLevel first_level = kCurrentSemanticLevel;  // of the cluster; lower with older members
+  SemanticLevel first_level = kCurrentSemanticLevel;  // of the cluster; lower if it must rise first
   bool may_lack(SemanticLevel level) const { return first_level < level; }
   ServerLimits limits;
   Duration timeout, attempt_timeout;

@@ -163,7 +163,7 @@ RunReport run_counters(const char* faults, std::string_view more) {
   RunOptions options{.seed = 3, .faults = faults, .workload = "counters"};
   for (const std::string& pin :
        split_list("time=8s,engine=memory,nodes=3,groups=2,rate=20,older-programs=0,vacancies=0,"
-                  "heal-all=on,lulls=off,net.place=rack,raft-pace-percent=100," +
+                  "heal-all=on,lulls=off,net.place=rack,raft-pace-percent=100,founding-level=0," +
                   std::string(more)))
     options.pins.emplace_back(split_list(pin, '=')[0], split_list(pin, '=')[1]);
   RunReport report = run_seed(options).value();

@@ -14,7 +14,8 @@ namespace {
 // `pins`: "KEY=VALUE KEY=VALUE".
 RunOptions small_run_with(const std::string& pins) {
   RunOptions options{.seed = 1};
-  for (const std::string& pin : split_list("engine=memory nodes=3 older-programs=0 " + pins, ' '))
+  for (const std::string& pin :
+       split_list("engine=memory nodes=3 older-programs=0 founding-level=0 " + pins, ' '))
     options.pins.emplace_back(split_list(pin, '=')[0], split_list(pin, '=')[1]);
   return options;
 }
@@ -108,6 +109,27 @@ TEST(OlderMembers, HaveTheLevelOfTheLastRelease) {
   EXPECT_TRUE(run_seed(small_run_with("older-level=11"))
                   .error()
                   .text.starts_with("older-level must be 12, not 11"));
+}
+
+TEST(FoundingLevel, OfEachEarlierReleaseServesAndRises) {
+  for (const auto& [level, workload] : {std::pair("2", "counters,watches"),
+                                        {"5", "etcd"},
+                                        {"8", "redis"},
+                                        {"11", "records,contention"}}) {
+    RunOptions options = small_run_with(
+        std::string("time=4s rate=40 heal-all=on vacancies=0 founding-level=") + level);
+    options.workload = workload;
+    options.faults = "off";
+    const RunReport report = run_seed(options).value();
+    EXPECT_EQ(report.verdict, Verdict::kPass) << level << ": " << report.reason;
+    EXPECT_TRUE(has_reached(report, "level_rises")) << level;
+  }
+}
+
+TEST(FoundingLevel, ExcludesOlderPrograms) {
+  EXPECT_TRUE(run_seed(small_run_with("founding-level=8 older-programs=1"))
+                  .error()
+                  .text.contains("needs older-programs=0"));
 }
 
 TEST(Failure, ShowsTheRequestsOfItsProtocol) {

@@ -52,7 +52,7 @@ node::Options SecondCluster::options() {
       o.founders.push_back({nodes_[other].name, nodes_[other].address});
   o.joins = o.founder_entry_outdated = false;
   o.cluster = ClusterId(kind_ == Kind::kExpectedId ? 1 : 0);
-  o.limits.level_max = kCurrentSemanticLevel;
+  o.limits.level_max = o.limits.founding_level = kCurrentSemanticLevel;
   o.sessions_max = 0;
   o.fronts.clear();
   o.on_damage = o.on_ephemeral_loss = nullptr;

@@ -33,6 +33,7 @@ class Observers::Watcher final : public node::Observer {
 
   void on_step(const raft::Replica& replica) override {
     for (ClusterListener* listener : all_.listeners_) listener->step(node_, replica);
+    if (const node::NodeView* view = all_.views_[node_]) all_.check_floor(node_, *view);
     if (all_.options_.repartitions.on && replica.status().stateless)
       all_.lineage_.lost_state(node_, replica.group());
     // The replica restarts with less than it promised. Its messages show any violation.
@@ -68,6 +69,11 @@ class Observers::Watcher final : public node::Observer {
     if (auto violation = all_.log_times_.applied(node_, group, entry, state.log_time()))
       all_.run_.report("log-time", *violation);
     all_.deadlines_.applied(group, entry.index, state);
+    // Raft's own entries have a lower level, which changes no rule.
+    if (entry.kind == raft::EntryKind::kCommand && entry.level < kOldestLiveLevel)
+      all_.run_.report("level", fmt::format("entry {} of partition {} is a command of level {}",
+                                            entry.index.value(), group.value(),
+                                            entry.level.value()));
     if (group == node::kMetaPartition) all_.upgrades_.check_level(entry);
     follow_lineage(group, entry, state);
     if (auto wrong = retries_.on_apply(entry, state)) all_.run_.report("lineage", *wrong);
@@ -178,7 +184,19 @@ void Observers::before_start(size_t node) {
   watchers_[node] = std::make_unique<Watcher>(*this, node);
 }
 
+void Observers::on_open(size_t node, const node::NodeView& view) {
+  check_floor(node, view);
+  if (view.loop() == 0) views_[node] = &view;
+}
+
+void Observers::check_floor(size_t node, const node::NodeView& view) {
+  if (view.level() >= kOldestLiveLevel) return;
+  run_.report("level", fmt::format("{} reports level {} on loop {}", nodes_[node].name,
+                                   view.level().value(), view.loop()));
+}
+
 void Observers::after_crash(size_t node) {
+  views_[node] = nullptr;
   for (ClusterListener* listener : listeners_) listener->process(node, false);
   watchers_[node].reset();
 }

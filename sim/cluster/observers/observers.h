@@ -1,6 +1,7 @@
 // Shows each step of each replica to the checkers, to the listeners and to the aimed crashes.
 #pragma once
 
+#include "kahuna/node/api/node_view.h"
 #include "kahuna/partition/format/map.h"
 #include "kahuna/raft/invariants.h"
 #include "sim/cluster/injectors/aimed_crashes.h"
@@ -50,10 +51,14 @@ class Observers {
 
   void before_start(size_t node);
   node::Observer* of(size_t node) { return watchers_[node].get(); }  // until after_crash()
+  // A loop of the node opens its frontends. The main loop's view is read until after_crash().
+  void on_open(size_t node, const node::NodeView& view);
   void after_crash(size_t node);
 
  private:
   class Watcher;
+
+  void check_floor(size_t node, const node::NodeView& view);
 
   World& world_;
   const ClusterOptions& options_;
@@ -76,6 +81,7 @@ class Observers {
   std::map<std::pair<size_t, Moment>, uint64_t> moments_;
   std::vector<ClusterListener*> listeners_;
   std::vector<std::unique_ptr<node::Observer>> watchers_{options_.nodes};
+  std::vector<const node::NodeView*> views_ = std::vector<const node::NodeView*>(options_.nodes);
 };
 
 }  // namespace kahuna::sim
