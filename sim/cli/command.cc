@@ -161,7 +161,7 @@ int run_command(int argc, char** argv) {
   }
   if (options->scenarios) {
     for (const Scenario& scenario : scenarios())
-      console::print("{:<23} {:<16} {}\n", scenario.name, scenario.alias, scenario.text);
+      console::print("{:<23} {}\n", scenario.name, scenario.text);
     return kExitPass;
   }
   if (!options->check_file.empty()) return check_file(options->check_file);

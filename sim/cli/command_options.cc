@@ -86,7 +86,7 @@ class Parser {
     RETURN_IF_ERROR(check.pin_all(list));
     for (const std::string& part : split_list(list)) {
       size_t equals = part.find('=');
-      options_.run.pins.emplace_back(current_name(part.substr(0, equals)), part.substr(equals + 1));
+      options_.run.pins.emplace_back(part.substr(0, equals), part.substr(equals + 1));
     }
     pass_on(list);
     return {};

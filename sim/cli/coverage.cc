@@ -53,7 +53,7 @@ Result<> check_probe_words(const RunOptions& run) {
     if (!is_point && choice != "fault.aimed.steps") continue;
     for (const std::string& word : split_list(words, '+'))
       if (std::ranges::none_of(kProbeNames, [&](std::string_view name) {
-            return name.starts_with("point:") == is_point && name.contains(current_name(word));
+            return name.starts_with("point:") == is_point && name.contains(word);
           }))
         return fail(
             ErrorCode::kInvalid,

@@ -97,7 +97,7 @@ Result<FaultSet> draw_faults(Spec& spec, std::string_view faults, bool has_http_
   if (!drawn && faults != "off") {
     for (const std::string& name : split_list(faults)) {
       if (name == "rot-journal" || name == "aimed") continue;  // settings of the run: pin_prerequisites()
-      auto found = std::find(std::begin(kNames), std::end(kNames), current_name(name));
+      auto found = std::find(std::begin(kNames), std::end(kNames), name);
       if (found == std::end(kNames)) {
         std::string known = "rot-journal, aimed";
         for (std::string_view n : kNames) known += ", " + std::string(n);
@@ -249,13 +249,12 @@ FaultPoints::Site& FaultPoints::find(const FaultSite& point) {
     return *by_number_[point.number];
   auto found = sites_.find(std::string_view(point.name));
   if (found == sites_.end()) {
-    RandomStream random(seed_, stream_name(point.name), 0x706f696e74);
+    RandomStream random(seed_, point.name, 0x706f696e74);
     bool active = happens(random, active_);
     const bool is_favoured = contains_any(point.name, favoured_) && random.chance(2, 3);
     active = active || is_favoured;
     if (point.name == kBetweenBatches) active = false;  // a place to pass only
-    if (!only_.empty())
-      active = std::ranges::count(only_, std::string_view(point.name), current_name) > 0;
+    if (!only_.empty()) active = std::ranges::count(only_, std::string_view(point.name)) > 0;
     found = sites_.emplace(point.name, Site{.active = active, .random = random, .is_favoured = is_favoured}).first;
   }
   if (by_number_.size() <= point.number) by_number_.resize(point.number + 1);

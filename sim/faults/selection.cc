@@ -21,7 +21,7 @@ Result<Selection> Selection::parse(std::string_view text) {
     if (range.last - range.first >= kRangeMax)
       return fail(ErrorCode::kInvalid, fmt::format("'{}' is too long a range", part));
     for (uint64_t n = range.first; n <= range.last; ++n)
-      selection.add(current_name(part.substr(0, mark)), n);
+      selection.add(part.substr(0, mark), n);
   }
   return selection;
 }

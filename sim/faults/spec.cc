@@ -73,30 +73,6 @@ std::vector<std::string> split_list(std::string_view text, char separator) {
   return parts;
 }
 
-constexpr std::pair<std::string_view, std::string_view> kAliases[] = {
-    {"protocol", "door"},
-    {"short-checks", "judge-hurries"},
-    {"repartition", "reshape"},
-    {"repartitions", "reshapes"},
-    {"crash-repartitioning", "crash-reshaping"},
-    {"fault.repartition", "fault.reshape"},
-    {"fault.repartition.every", "fault.reshape.every"},
-    {"member_list_is_lost", "members_are_not_told"},
-    {"replica_drops_messages", "replica_hears_nothing"},
-    {"split_merge_waits", "reshape_waits"}};
-
-std::string_view current_name(std::string_view name) {
-  for (const auto& [current, alias] : kAliases)
-    if (name == alias) return current;
-  return name;
-}
-
-std::string_view stream_name(std::string_view name) {
-  for (const auto& [current, alias] : kAliases)
-    if (name == current) return alias;
-  return name;
-}
-
 Result<> Spec::pin_all(std::string_view list) {
   for (const std::string& part : split_list(list)) {
     size_t equals = part.find('=');

@@ -33,10 +33,6 @@ Result<NumberRange> parse_range(std::string_view text);
 std::vector<std::string> split_list(std::string_view text, char separator = ',');
 // Whether `name` contains one of the words.
 bool contains_any(std::string_view name, const std::vector<std::string>& words);
-// Some choices, faults and fault points have an alias, which also keys their random draws. These
-// two translate from and to the alias, and return any other name unchanged.
-std::string_view current_name(std::string_view name);
-std::string_view stream_name(std::string_view name);
 
 class Spec {
  public:
@@ -74,9 +70,7 @@ class Spec {
   // ... a selection; only names of the list may be selected from (any, when it is empty).
   std::optional<Selection> selection(std::string_view name,
                                      const std::vector<std::string>& names = {});
-  RandomStream stream(std::string_view name) const {
-    return RandomStream(seed_, stream_name(name));
-  }
+  RandomStream stream(std::string_view name) const { return RandomStream(seed_, name); }
   uint64_t seed() const { return seed_; }
 
   // The first bad pin, or one that nobody asked for. Call when everything has been drawn.

@@ -72,7 +72,7 @@ class PlanParser {
       size_t equals = value.find('=');
       if (equals == std::string::npos || equals == 0)
         return fail(ErrorCode::kInvalid, fmt::format("'{}' is not KEY=VALUE", value));
-      plan_.run.pins.emplace_back(current_name(value.substr(0, equals)), value.substr(equals + 1));
+      plan_.run.pins.emplace_back(value.substr(0, equals), value.substr(equals + 1));
     } else if (word == "fault" || word == "operation") {
       ASSIGN_OR_RETURN(Selection more, Selection::parse(value));
       Selection& selection = selections_[word == "fault" ? kFaults : kOperations];

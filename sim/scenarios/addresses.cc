@@ -48,10 +48,10 @@ void change_places(Stage& s) {
 }
 
 constexpr Scenario kAddressesScenarios[] = {
-    {"address-change", "M-23",
+    {"address-change",
      "two members come back elsewhere, and find only the third where it was", "", "drift",
      comes_back_elsewhere},
-    {"address-swap", "M-24", "two members come back, each under the other's address", "", "drift",
+    {"address-swap", "two members come back, each under the other's address", "", "drift",
      change_places},
 };
 

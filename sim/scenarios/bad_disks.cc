@@ -161,29 +161,29 @@ void compactions_are_late(Stage& s) {
 }
 
 constexpr Scenario kBadDiskScenarios[] = {
-    {"disk-full-one", "G-full",
+    {"disk-full-one",
      "one disk fills: its node gives up its leaders, starts again, and serves requests",
      "protocol=redis,rate=20,sessions-spare=0,disk.kind=fast,segment-bytes=1048576,"
      "loops=1,loops-vary=off",
      "", one_disk_is_full},
-    {"disk-hung", "G-hung",
+    {"disk-hung",
      "one journal or store hangs: its node serves watches and requests, also after a split",
      "protocol=redis,rate=30,bursts=off,sessions-spare=0,disk.kind=fast,repartitions=on,save-"
      "entries=1,"
      "engine=rocks,unsaved-factor=1,slow-disk-after-ms=500",
      "", one_disk_hangs},
-    {"disk-full-deletes", "G-all-full",
+    {"disk-full-deletes",
      "keys fill a majority of the disks: deletions succeed, and the room comes back",
      "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,engine=rocks,loops=1,loops-vary=off,"
      "value-bytes-max=16000,segment-bytes=131072,flush-bytes=100000,retention=2s,"
      "event-bytes=100000,operation-records-max=65536,records=0,contention=0",
      "", all_disks_are_full},
-    {"disk-throttled-all", "",
+    {"disk-throttled-all",
      "every sync takes up to 4 s: leadership stays, and writes resume after a crash",
      "rate=10,sessions-spare=0,disk.kind=fast,journal-pending-bytes=67108864,segment-bytes=4194304,"
      "slow-disk-after-ms=500,slow-disk-pause-ms=10000,operation-records-max=65536",
      "", all_disks_are_throttled},
-    {"disk-late-compaction", "", "compactions lag until RocksDB refuses flushes: the nodes go on",
+    {"disk-late-compaction", "compactions lag until RocksDB refuses flushes: the nodes go on",
      "engine=rocks,compactions-lag=on,compaction-lag=2s,flushes-take-time=on,flush-takes=100ms,"
      "flush-interval=200ms,save-entries=1,rate=50",
      "", compactions_are_late},

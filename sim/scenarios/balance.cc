@@ -130,11 +130,10 @@ void replace_dead_node(Stage& s, uint64_t groups, int64_t speedup_min) {
   "joins-elsewhere=off,sessions-spare=0,replace-clients=off,retention=600s,heal-all=on"
 
 constexpr Scenario kBalanceScenarios[] = {
-    {"balance-small", "P-19", "48 uneven partitions spread from 3 nodes over 10, and moves stop",
+    {"balance-small", "48 uneven partitions spread from 3 nodes over 10, and moves stop",
      "nodes=10,vacancies=7,groups=48," KAHUNA_BALANCE_SPEC, "",
      [](Stage& s) { spread_over_new_nodes(s, 150, 300); }},
     {"balance-large",
-     "P-20",
      "1,000 uneven partitions spread from 3 nodes over 25 within an hour, and moves stop",
      "nodes=25,vacancies=22,groups=1000," KAHUNA_BALANCE_SPEC,
      "",
@@ -142,11 +141,10 @@ constexpr Scenario kBalanceScenarios[] = {
      false,
      {},
      /*is_long=*/true},
-    {"repair-small", "P-repair", "10 nodes restore the replicas of a dead one in parallel",
+    {"repair-small", "10 nodes restore the replicas of a dead one in parallel",
      "nodes=10,vacancies=7,groups=40," KAHUNA_REPAIR_SPEC, "",
      [](Stage& s) { replace_dead_node(s, 40, 2); }},
     {"repair-large",
-     "P-repair-24",
      "24 nodes restore the replicas of a dead one five times as fast as one stream",
      "nodes=24,vacancies=21,groups=384," KAHUNA_REPAIR_SPEC,
      "",

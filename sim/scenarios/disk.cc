@@ -185,53 +185,53 @@ void reads_fail_in_passing(Stage& s) {
 }
 
 constexpr Scenario kDiskScenarios[] = {
-    {"power-after-compaction", "H-R27",
+    {"power-after-compaction",
      "power fails everywhere after log compaction: flushed data survives",
      "rate=1000,segment-bytes=131072,save-entries=16,flush-bytes=4096,flush-interval=200ms",
      "batching", power_loss_after_release},
-    {"disk-full-majority", "H-R28",
+    {"disk-full-majority",
      "a majority's disks are full: writes are refused, and taken again when there is room",
      "rate=1000,segment-bytes=131072,value-bytes-max=4000,save-entries=16,flush-bytes=100000,"
      "mix.delete=0,expiry=0,leases=0,snapshots=0,listings=0",
      "drift", full_majority},
-    {"disk-full-shutdown", "H-R28-stop", "a node with a full store stops on request",
+    {"disk-full-shutdown", "a node with a full store stops on request",
      "engine=rocks,rate=500,value-bytes-max=1000,save-entries=1,flush-bytes=100000,flush-interval="
      "200ms,segment-bytes=4194304",
      "drift", full_and_stopped},
-    {"log-compaction", "H-K12", "the log of a partition is compacted under constant writes",
+    {"log-compaction", "the log of a partition is compacted under constant writes",
      "rate=1000,bursts=off,segment-bytes=131072,save-entries=256,flush-bytes=100000,flush-interval="
      "1s",
      "delay", never_idle},
-    {"power-during-flush", "H-K14",
+    {"power-during-flush",
      "power fails during applies and flushes: no compacted entry is lost",
      "rate=1000,segment-bytes=131072,save-entries=1,unsaved-factor=1,flush-bytes=4096,flush-"
      "interval=200ms",
      "slow-disk", power_loss_after_release},
-    {"journal-torn-tail", "T-22",
+    {"journal-torn-tail",
      "recovery distinguishes torn tails from damage, and truncates them",
      "rate=300,disk.crash_loses_all=0", "batching,slow-disk", torn_tails},
-    {"journal-reused-segment", "T-23",
+    {"journal-reused-segment",
      "torn tails in reused segments: recovery accepts no stale record",
      "rate=1000,segment-bytes=131072,save-entries=16,flush-bytes=4096,flush-interval=200ms,disk."
      "crash_loses_all=0",
      "batching", torn_recycled},
-    {"power-unsynced-leader", "T-26",
+    {"power-unsynced-leader",
      "a leader loses power after committing entries that it has not synced",
      "rate=300,save-entries=1,flush-bytes=4096,flush-interval=200ms", "batching", engine_ahead},
-    {"journal-copy-forward", "T-31",
+    {"journal-copy-forward",
      "idle partitions pin the oldest segment: their entries are copied forward",
      "groups=8,rate=1000,keys=1,segment-bytes=131072,save-entries=16,flush-bytes=4096,flush-"
      "interval=200ms",
      "batching", idle_groups_pin},
-    {"journal-loop-count", "T-32",
+    {"journal-loop-count",
      "nodes restart with other numbers of event loops and journals, and lose power on the way",
      "groups=8,loops=3,loops-vary=on,journals-vary=on", "batching", loops_change},
-    {"store-read-errors", "T-30-passing", "transient read errors of a store do not count as damage",
+    {"store-read-errors", "transient read errors of a store do not count as damage",
      "engine=rocks,rate=200,keys=40,value-bytes-max=1000,flush-interval=200ms,save-entries=1,"
      "segment-bytes=1048576,"
      "scrub-interval-ms=300,scrub-bytes-per-second=67108864",
      "", reads_fail_in_passing},
-    {"disk-sync-error", "H-R28-sync", "a sync fails on the leader: it stops and never tries again",
+    {"disk-sync-error", "a sync fails on the leader: it stops and never tries again",
      "rate=300", "delay", sync_fails},
 };
 

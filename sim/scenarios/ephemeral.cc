@@ -114,10 +114,10 @@ constexpr std::string_view kSpec =
     "operation-records-max=65536";
 
 constexpr Scenario kEphemeralScenarios[] = {
-    {"ephemeral-far-stop", "",
+    {"ephemeral-far-stop",
      "stops and a hand-over keep megabytes of ephemeral keys, with 30 ms between the nodes", kSpec,
      "", planned_changes_keep_everything},
-    {"ephemeral-locks-first", "",
+    {"ephemeral-locks-first",
      "ephemeral locks outlive a leader that crashes while it passes on its keys", kSpec, "",
      locks_outlive_a_crash_on_the_way},
 };

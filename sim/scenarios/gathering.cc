@@ -148,20 +148,20 @@ void gathers_after_an_upgrade(Stage& s) {
   "disk.kind=fast,disk.tail_per_million=0,timeouts-vary=off,sessions-spare=0"
 
 constexpr Scenario kGatheringScenarios[] = {
-    {"gather-founding", "", "the leaders of a new cluster gather on one node",
+    {"gather-founding", "the leaders of a new cluster gather on one node",
      KAHUNA_GATHERING_SPEC ",groups=16,placement-pace-ms=1000", "", gathers_at_founding},
-    {"gather-crash", "", "the gathering node crashes and returns", KAHUNA_GATHERING_SPEC, "",
+    {"gather-crash", "the gathering node crashes and returns", KAHUNA_GATHERING_SPEC, "",
      gathers_after_a_crash},
-    {"gather-zone", "", "leaders move to the preferred zone, leave it in a failure, and return",
+    {"gather-zone", "leaders move to the preferred zone, leave it in a failure, and return",
      KAHUNA_GATHERING_SPEC ",zones=3", "", gathers_in_a_zone},
-    {"gather-pins", "", "leaders that an operator has moved stay away from the gathering node",
+    {"gather-pins", "leaders that an operator has moved stay away from the gathering node",
      KAHUNA_GATHERING_SPEC, "", gathers_beside_pins},
-    {"gather-load", "", "leaders spread while their node is busy, and gather after a calm period",
+    {"gather-load", "leaders spread while their node is busy, and gather after a calm period",
      KAHUNA_GATHERING_SPEC, "", spreads_under_load},
-    {"gather-ephemeral", "", "ephemeral keys outgrow the gathering node, and none is lost",
+    {"gather-ephemeral", "ephemeral keys outgrow the gathering node, and none is lost",
      KAHUNA_GATHERING_SPEC ",ephemeral-bytes=110000,loops=1,loops-vary=off", "",
      spreads_for_ephemeral_keys},
-    {"gather-upgrade", "", "a cluster of an earlier release gathers its leaders only on a command",
+    {"gather-upgrade", "a cluster of an earlier release gathers its leaders only on a command",
      KAHUNA_GATHERING_SPEC ",founding-level=11", "", gathers_after_an_upgrade},
 };
 

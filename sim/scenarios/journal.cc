@@ -169,23 +169,23 @@ void one_partition_stops(Stage& s) {
 }
 
 constexpr Scenario kJournalScenarios[] = {
-    {"journal-partial-append", "J-1",
+    {"journal-partial-append",
      "power fails between two batches of an append that replaces a deposed leader's entries",
      "disk.kind=fast,journal-batch-bytes=512,append-bytes-max=1,value-bytes-max=1000", "batching",
      dies_inside_an_append},
-    {"journal-replaced-entry", "J-2",
+    {"journal-replaced-entry",
      "the entry that a lost one had replaced is not copied out of its segment",
      "nodes=5,loops=1,groups=3,keys=1,rate=300,segment-bytes=1048576,copy-forward-segments=2,save-"
      "entries="
      "16,flush-bytes=4096,flush-interval=200ms,log-keep-bytes=8000,log-keep-entries=1000000,"
      "log-keep-total-bytes=1073741824,operation-records-max=1000,quiesce=off",
      "batching", copies_around_a_lost_entry},
-    {"journal-early-commit", "J-3",
+    {"journal-early-commit",
      "power fails between a commit index and the first entries of a log: the node returns",
      "groups=24,loops=1,journal-batch-bytes=512,quiesce=off,flush-interval=1000s,flush-bytes="
      "100000000",
      "batching", dies_before_its_first_entries, true},
-    {"journal-lost-entry", "J-4",
+    {"journal-lost-entry",
      "a lone node loses an entry of one partition: the others serve locks and sequences",
      "nodes=1,loops=1,groups=3,locks=60,sequences=60,flush-interval=1000s,flush-bytes=100000000",
      "", one_partition_stops},
@@ -254,17 +254,17 @@ void starts_without_room(Stage& s) {
 }
 
 constexpr std::array kSharedJournalScenarios = {
-    Scenario{"journal-shared-copies", "",
+    Scenario{"journal-shared-copies",
              "idle partitions of other event loops pin the oldest segment, and one loop hangs",
              "loops=3,loops-vary=off,groups=6,rate=1000,keys=1,segment-bytes=131072,"
              "save-entries=16,flush-bytes=4096,flush-interval=200ms",
              "batching", copies_for_other_loops},
-    Scenario{"journal-shared-full", "",
+    Scenario{"journal-shared-full",
              "the disk fills up while appends of other event loops are on their way to the journal",
              "loops=3,loops-vary=off,groups=6,buckets=6,keys=30,rate=500,segment-bytes=131072,"
              "value-bytes-max=4000,save-entries=16,flush-bytes=100000",
              "drift", fills_with_accepted_appends},
-    Scenario{"journal-merge-full", "",
+    Scenario{"journal-merge-full",
              "a node without room for one journal keeps a journal for each event loop",
              "loops=3,loops-vary=off,journals-vary=on,groups=6,segment-bytes=131072,engine=memory,"
              "value-bytes-max=4000,flush-interval=1000s,flush-bytes=100000000",

@@ -121,16 +121,16 @@ void promotion_is_overwritten(Stage& s) {
 }
 
 constexpr Scenario kLearnersScenarios[] = {
-    {"learner-promote", "M-10",
+    {"learner-promote",
      "a learner counts for nothing until it is promoted; then it makes the majority", "nodes=4",
      "drift,delay", counts_for_nothing},
-    {"learner-unreachable", "M-11",
+    {"learner-unreachable",
      "a learner is promoted that cannot be reached, and the leader dies", "nodes=4", "drift",
      promoted_under_the_next},
-    {"learner-remove", "M-12",
+    {"learner-remove",
      "a learner is removed; the next one stays one, and leaders come and go", "nodes=4",
      "drift,delay", never_promoted},
-    {"member-change-lost", "M-21", "a cut-off leader's membership change is overwritten", "nodes=4",
+    {"member-change-lost", "a cut-off leader's membership change is overwritten", "nodes=4",
      "drift", promotion_is_overwritten},
 };
 

@@ -258,23 +258,23 @@ void top_names_the_hot_key(Stage& s) {
 }
 
 constexpr std::array kOperatorScenarios{
-    Scenario{"quota-full", "O-1",
+    Scenario{"quota-full",
              "a full prefix refuses writes through a split and a crash, until keys are deleted",
              "repartitions=on,rate=10", "", a_quota_outlasts_splits_and_crashes},
-    Scenario{"cache-evicts", "O-5",
+    Scenario{"cache-evicts",
              "a cache keeps its size and its recently read key through a split and a crash",
              "repartitions=on,rate=10,operation-records-max=65536", "",
              a_cache_keeps_its_used_keys},
-    Scenario{"cache-history", "", "a cache drops its earlier values, unless a hold needs them",
+    Scenario{"cache-history", "a cache drops its earlier values, unless a hold needs them",
              "repartitions=on,rate=10,engine=memory,flush-interval=1s,retention=100s,revisions=16",
              "", a_cache_keeps_only_held_history},
-    Scenario{"backup-takeover", "O-2",
+    Scenario{"backup-takeover",
              "another node takes the scheduled backup of one that crashes or is cut off", "rate=5",
              "", one_node_at_a_time_takes_backups},
-    Scenario{"top-hot-key", "O-3", "top names the hot key, also while a node is down",
+    Scenario{"top-hot-key", "top names the hot key, also while a node is down",
              "keys=200,hot-percent=30,expiry=0,leases=0,listings=0,snapshots=0", "",
              top_names_the_hot_key},
-    Scenario{"backup-failures", "O-4",
+    Scenario{"backup-failures",
              "a refused deletion hastens no backup, and a changed schedule inherits no failure",
              "rate=5", "", a_schedule_outlasts_its_targets_refusals}};
 

@@ -195,13 +195,13 @@ void readers_of_hot_keys_end(Stage& s) {
 }
 
 constexpr std::array kOrderScenarios{
-    Scenario{"order-plain-writes", "X-11",
+    Scenario{"order-plain-writes",
              "a later plain write gets a version below a snapshot, and an earlier one above",
              "repartitions=on,rate=5,slow-disk-after-ms=0", "",
              later_write_gets_an_earlier_version},
-    Scenario{"order-slow-readers", "X-12", "slow readers read keys that are written all the time",
+    Scenario{"order-slow-readers", "slow readers read keys that are written all the time",
              "groups=3,rate=5", "", readers_of_hot_keys_end},
-    Scenario{"order-script", "X-13", "a script writes at a leader that has not observed a snapshot",
+    Scenario{"order-script", "a script writes at a leader that has not observed a snapshot",
              "repartitions=on,rate=5,slow-disk-after-ms=0", "", script_takes_a_timestamp}};
 
 }  // namespace

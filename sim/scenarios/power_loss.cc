@@ -79,16 +79,16 @@ void leader_repairs(Stage& s) {
 }
 
 constexpr Scenario kPowerLossScenarios[] = {
-    {"garbled-all-nodes", "J-power-all",
+    {"garbled-all-nodes",
      "power losses garble pages on all nodes at once: all start, and lose nothing",
      "rate=300,garbled-pages=on", "", garble_all_nodes},
-    {"garbled-single-node", "J-power-one",
+    {"garbled-single-node",
      "power losses garble pages of the only node: it starts, and loses nothing",
      "nodes=1,rate=300,garbled-pages=on", "", garble_all_nodes},
-    {"garbled-waits", "J-garbled-waits",
+    {"garbled-waits",
      "an acknowledged batch looks torn: the partition waits for its other copy",
      "rate=30,segment-bytes=1048576,loops=1", "", only_the_absent_node_knows},
-    {"garbled-repair", "J-garbled-repair",
+    {"garbled-repair",
      "an acknowledged batch looks torn: the leader alone repairs it",
      "rate=30,segment-bytes=1048576,loops=1,disk.kind=fast", "", leader_repairs},
 };

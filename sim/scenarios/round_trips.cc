@@ -302,29 +302,29 @@ constexpr std::string_view kDeposedInSilence =
     "quiet-probe-timeouts=5";
 
 constexpr std::array kRoundTripScenarios{
-    Scenario{"round-trips", "X-trips", "the round trips of writes, transactions and Redis commands",
+    Scenario{"round-trips", "the round trips of writes, transactions and Redis commands",
              KAHUNA_TRIPS "loops=1", "", trips_at_replicas},
-    Scenario{"round-trips-loops", "X-trips-loops", "the round trips with three event loops",
+    Scenario{"round-trips-loops", "the round trips with three event loops",
              KAHUNA_TRIPS "loops=3", "", trips_at_replicas},
-    Scenario{"round-trips-remote", "X-trips-remote", "the round trips at a node without a replica",
+    Scenario{"round-trips-remote", "the round trips at a node without a replica",
              KAHUNA_TRIPS "loops=3,nodes=4,repartitions=on,replicas=3", "",
              trips_without_a_replica},
-    Scenario{"redis-void-runs", "", "scripts go astray on keys that have not been read yet",
+    Scenario{"redis-void-runs", "scripts go astray on keys that have not been read yet",
              KAHUNA_TRIPS "loops=1", "", void_runs_have_no_effect},
     Scenario{
-        "redis-lost-guess", "", "a void run and a batch of reads name a lost partition",
+        "redis-lost-guess", "a void run and a batch of reads name a lost partition",
         "nodes=5,repartitions=on,loops=1,protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,"
         "disk.tail_per_million=0,slow-disk-after-ms=0,timeouts-vary=off,value-bytes-max=200000",
         "", wrong_guess_in_a_lost_partition},
-    Scenario{"redis-batch-order", "", "one batch has databases, transactions, messages and errors",
+    Scenario{"redis-batch-order", "one batch has databases, transactions, messages and errors",
              KAHUNA_TRIPS "loops=1", "", batch_keeps_the_order},
-    Scenario{"clock-idle", "X-idle",
+    Scenario{"clock-idle",
              "a node stops refreshing its timestamp some time after its last write",
              "rate=0,quiesce=late,keep-fresh-ms=5000,engine=memory", "", meta_falls_silent},
-    Scenario{"txn-deposed-leader", "X-deposed",
+    Scenario{"txn-deposed-leader",
              "a transaction reads at a deposed leader that still gets timestamps",
              kDeposedInSilence, "", [](Stage& s) { snapshot_at_a_deposed_leader(s, false); }},
-    Scenario{"txn-deposed-unnoticed", "X-deposed-meta",
+    Scenario{"txn-deposed-unnoticed",
              "a transaction reads at a deposed leader, and meta has missed the election",
              kDeposedInSilence, "", [](Stage& s) { snapshot_at_a_deposed_leader(s, true); }},
 };

@@ -484,8 +484,7 @@ std::vector<Scenario> scenarios() {
 
 const Scenario* find_scenario(std::string_view name) {
   static const std::vector<Scenario> all = scenarios();
-  auto found = std::ranges::find_if(
-      all, [&](const Scenario& each) { return each.name == name || each.alias == name; });
+  auto found = std::ranges::find(all, name, &Scenario::name);
   return found == all.end() ? nullptr : &*found;
 }
 

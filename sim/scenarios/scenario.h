@@ -324,7 +324,6 @@ class Stage final : private ClusterListener {
 
 struct Scenario {
   std::string_view name;
-  std::string_view alias;   // its name in earlier releases; "" = none
   std::string_view text;    // one line: what it is
   std::string_view spec;    // pins, on top of kScenarioSpec; "KEY=VALUE,…"
   std::string_view faults;  // kinds that the seed may add; "" = none
@@ -358,7 +357,7 @@ inline constexpr std::string_view kScenarioSpec =
 
 // All of them, by name.
 std::vector<Scenario> scenarios();
-// By name or alias; null if there is none.
+// Null if there is none.
 const Scenario* find_scenario(std::string_view name);
 
 // Where they are told: sim/scenarios/*.cc.

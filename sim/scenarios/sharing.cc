@@ -179,13 +179,13 @@ constexpr std::string_view kPoolCluster =
     "request-memory-bytes=536870912,raft-pace-percent=100,timeouts-vary=off,segment-bytes=2097152";
 
 constexpr std::array kSharingScenarios{
-    Scenario{"share-large-writes", "", "a lock stays quick beside a flood of large values",
+    Scenario{"share-large-writes", "a lock stays quick beside a flood of large values",
              kSharedCluster, "", large_writes_leave_room_for_locks},
-    Scenario{"share-pool", "", "a lock stays quick beside many connections with one write each",
+    Scenario{"share-pool", "a lock stays quick beside many connections with one write each",
              kPoolCluster, "", a_pool_leaves_room_for_locks},
-    Scenario{"share-own-flood", "", "renewals overtake the backlog of their own connection",
+    Scenario{"share-own-flood", "renewals overtake the backlog of their own connection",
              kSharedCluster, "", a_flooding_client_keeps_its_lock},
-    Scenario{"share-replies", "", "a flood of small writes is slowed to the memory for replies",
+    Scenario{"share-replies", "a flood of small writes is slowed to the memory for replies",
              "nodes=3,groups=1,rate=0,loops=1,loops-vary=off,engine=memory,small-window=off,"
              "sessions-spare=0,requests-max=65536,disk.kind=fast,disk.tail_per_million=0,"
              "journal-pending-bytes=67108864,log-bytes-max=1073741824,operation-records-max=65536,"

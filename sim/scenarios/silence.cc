@@ -287,10 +287,10 @@ void silence_a_remote_leader(Stage& s) {
   "operation-records-max=65536"
 
 constexpr std::array kSilenceScenarios{
-    Scenario{"failover-silent", "G-silent",
+    Scenario{"failover-silent",
              "a leader falls silent: every protocol serves 0.3 s after the election",
              KAHUNA_SILENCE, "", silence_the_leader},
-    Scenario{"failover-silent-remote", "G-silent-remote",
+    Scenario{"failover-silent-remote",
              "a leader falls silent, and the clients' node has no replica",
              KAHUNA_SILENCE ",nodes=5,repartitions=on,replicas=3", "", silence_a_remote_leader},
 };

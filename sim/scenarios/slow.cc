@@ -208,31 +208,31 @@ void state_fills_the_link(Stage& s) {
   "net.place=city,net.window_bytes=16384,net.ns_per_kib=5000000,net.jitter_percent=5,timeouts-" \
   "vary=off"
 constexpr Scenario kSlowScenarios[] = {
-    {"slow-leader-disk", "G-1",
+    {"slow-leader-disk",
      "only the leader's disk is slow: leadership moves, and writes recover",
      SLOW ",groups=3,keys=20,rate=300,hot-percent=0", "drift", leader_has_slow_disk},
-    {"slow-follower-disk", "G-2", "a follower's disk is slow or stalls: writes stay fast",
+    {"slow-follower-disk", "a follower's disk is slow or stalls: writes stay fast",
      SLOW ",groups=3,keys=20,rate=300,hot-percent=0", "drift", follower_has_slow_disk},
-    {"slow-all-disks", "G-3", "all disks get slow: leadership stays", SLOW, "drift",
+    {"slow-all-disks", "all disks get slow: leadership stays", SLOW, "drift",
      all_have_slow_disks},
-    {"slow-every-leader", "G-4", "each leader gets a slow disk: leadership moves only a few times",
+    {"slow-every-leader", "each leader gets a slow disk: leadership moves only a few times",
      SLOW, "drift", slow_in_turns},
-    {"slow-links", "G-5", "requests overload the links: leadership stays, and queues stay short",
+    {"slow-links", "requests overload the links: leadership stays, and queues stay short",
      SLOW ",rate=1000,clients=8,processes=40,mix.set=90,mix.get=10,value-bytes-max=20000,timeout="
           "5s," THIN_LINKS,
      "", links_are_full},
-    {"slow-catch-up", "G-6", "a follower catches up over a slow link, and still gets heartbeats",
+    {"slow-catch-up", "a follower catches up over a slow link, and still gets heartbeats",
      SLOW ",rate=500,mix.set=90,mix.get=10,value-bytes-max=20000," THIN_LINKS ","
           "log-bytes-max=1073741824,log-keep-bytes=67108864,log-keep-entries=1000000,log-keep-"
           "total-bytes=1073741824",
      "", catches_up_slowly},
-    {"slow-snapshot", "G-7", "a majority depends on a snapshot over a slow link",
+    {"slow-snapshot", "a majority depends on a snapshot over a slow link",
      SLOW
      ",rate=500,keys=5000,hot-percent=0,mix.set=90,mix.get=10,value-bytes-max=20000," THIN_LINKS ","
      "log-keep-bytes=0,log-keep-entries=5,flush-bytes=10000,flush-interval=200ms,save-entries=16,"
      "snapshot-part-bytes=262144,snapshot-bytes-per-second=67108864",
      "", state_fills_the_link},
-    {"slow-forwarding", "G-8",
+    {"slow-forwarding",
      "forwarding overloads the links: leadership stays, abandoned requests are dropped",
      SLOW ",rate=1000,keys=5000,hot-percent=0,clients=8,processes=200,mix.set=90,mix.get=10,value-"
           "bytes-max=20000,timeout=1s," THIN_LINKS,

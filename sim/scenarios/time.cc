@@ -106,13 +106,13 @@ void kept_with_the_state(Stage& s) {
 }
 
 constexpr Scenario kTimeScenarios[] = {
-    {"time-wall-jumps", "L-1",
+    {"time-wall-jumps",
      "leaders come and go, and wall clocks jump by hours: log time goes on from the last stamp",
      "rate=500,net.place=rack,counts-downtime=off", "delay,batching,skew", leaders_come_and_go},
-    {"time-drift", "L-2",
+    {"time-drift",
      "monotonic clocks run apart, leap and stand still: log time is never ahead of them all",
      "rate=300,reads=quorum,counts-downtime=off", "delay", clocks_go_their_ways},
-    {"time-in-snapshot", "L-3",
+    {"time-in-snapshot",
      "log time is sent with the state, and is there again after a restart",
      "log-keep-bytes=0,log-keep-entries=5,flush-interval=200ms,save-entries=1", "delay",
      kept_with_the_state},

@@ -65,13 +65,13 @@ void taken_back_under_a_hold(Stage& s) {
 }
 
 constexpr Scenario kUpgradeScenarios[] = {
-    {"upgrade-rolling", "U-1",
+    {"upgrade-rolling",
      "members are started with a newer program one by one, and then the level rises",
      "older-programs=1", "", replaced_one_by_one},
-    {"upgrade-snapshot", "U-2", "a newer program sends its state to an older one",
+    {"upgrade-snapshot", "a newer program sends its state to an older one",
      "older-programs=2,log-keep-bytes=1000,log-keep-entries=5,flush-interval=200ms,save-entries=1",
      "", older_member_is_sent_a_state},
-    {"upgrade-hold", "U-hold",
+    {"upgrade-hold",
      "all members are upgraded under a hold, go back, and are upgraded for good",
      "older-programs=1,holds-level=on", "", taken_back_under_a_hold},
 };

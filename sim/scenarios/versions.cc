@@ -145,13 +145,13 @@ void puts_go_on_without_meta(Stage& s) {
 
 constexpr std::array kVersionScenarios{
     Scenario{
-        "versions-hot-key", "",
+        "versions-hot-key",
         "each write of a hot key gets its own version, with meta on another node",
         "rate=1,slow-disk-after-ms=0,disk.kind=fast,disk.tail_per_million=0,save-entries=32768,"
         "listings=0,snapshots=0,segment-bytes=4194304,log-bytes-max=1073741824,"
         "flush-bytes=4194304,flush-interval=20s,operation-records-max=65536,retention=600s",
         "", each_write_has_a_version},
-    Scenario{"versions-without-meta", "",
+    Scenario{"versions-without-meta",
              "puts of one key go on while meta has no leader, and their versions become unusable",
              "repartitions=on,replicas=1,rate=1,slow-disk-after-ms=0,disk.kind=fast,"
              "operation-records-max=65536,retention=600s",

@@ -39,13 +39,6 @@ TEST(PlanFile, NamesTheLineThatIsWrong) {
   }
 }
 
-TEST(PlanFile, AcceptsAliases) {
-  const auto plan = parse_plan("kahuna sim plan 1\nseed 4\nspec door=http\nfault reshape#2\n");
-  ASSERT_TRUE(plan);
-  EXPECT_EQ(plan->run.pins.front().first, "protocol");
-  EXPECT_EQ(plan->run.pins.back().second, "repartition#2");
-}
-
 RunOptions busy(uint64_t seed) {
   RunOptions options;
   options.seed = seed;

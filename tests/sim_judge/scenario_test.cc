@@ -53,7 +53,6 @@ TEST(ScenarioList, HasOneOfEachName) {
   for (const Scenario& scenario : scenarios()) {
     EXPECT_TRUE(names.insert(scenario.name).second) << scenario.name;
     EXPECT_EQ(find_scenario(scenario.name)->text, scenario.text);
-    EXPECT_TRUE(scenario.alias.empty() || find_scenario(scenario.alias)->name == scenario.name);
     EXPECT_LE(scenario.text.size(), 100u) << scenario.name;
   }
   EXPECT_EQ(find_scenario("H-R0"), nullptr);

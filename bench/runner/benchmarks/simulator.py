@@ -35,7 +35,7 @@ STEADY = [
     "--spec",
     (
         "rate=1000,time=10s,nodes=3,groups=4,keys=100,clients=8,loops=1,engine=memory,"
-        "door=native,secure=off,bursts=off,lulls=off"
+        "protocol=native,secure=off,bursts=off,lulls=off"
     ),
 ]
 

@@ -32,7 +32,7 @@ class AimedCrashes {
   Nodes& nodes_;
   DiskFaults& disks_;
   RandomStream crashing_ = world_.random("crash-installing"), deposing_ = world_.random("deposed");
-  RandomStream repartitioning_ = world_.random("crash-reshaping");
+  RandomStream repartitioning_ = world_.random("crash-repartitioning");
   HoldPoint hold_point_;
   std::map<PartitionId, Term> led_;  // the latest term with a leader
   bool has_aimed_at_newest_ = false;

@@ -423,39 +423,39 @@ constexpr std::string_view kDistant =
     "append-bytes-max=262144,retention=100s,operation-records-max=65536,value-bytes-max=200000";
 
 constexpr Scenario kScenarios[] = {
-    {"redis-common-queue", "R-1-writes", "the pipelines of three nodes write the same keys",
+    {"redis-common-queue", "the pipelines of three nodes write the same keys",
      "groups=4,protocol=redis,rate=20,sessions-spare=0,disk.kind=fast,slow-disk-after-ms=0", "",
      conflicting_pipelines},
-    {"redis-queue-failover", "R-10-queue",
+    {"redis-queue-failover",
      "the leader of the pipelines' common queue dies during a commit",
      "groups=1,protocol=redis,rate=0,sessions-spare=0,disk.kind=fast", "",
      leader_of_the_common_queue_dies},
-    {"redis-large-values", "R-10-large", "a script writes a string and an element above 1 MiB",
+    {"redis-large-values", "a script writes a string and an element above 1 MiB",
      "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,value-bytes-max=1048576", "",
      script_outgrows_its_queue},
-    {"redis-large-failover", "R-10-returned",
+    {"redis-large-failover",
      "the leader changes under a script that is too large for a queue",
      "groups=1,protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,disk.tail_per_million=0,"
      "slow-disk-after-ms=0,timeouts-vary=off,value-bytes-max=1048576,net.ns_per_kib=800,"
      "net.window_bytes=4194304,retention=100s,operation-records-max=65536",
      "", leader_of_a_large_script_dies},
-    {"redis-large-waiters", "R-10-waiters", "writers of one key wait behind a large commit",
+    {"redis-large-waiters", "writers of one key wait behind a large commit",
      "groups=1,protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,disk.tail_per_million=0,"
      "slow-disk-after-ms=0,timeouts-vary=off,value-bytes-max=200000,net.ns_per_kib=800,"
      "net.window_bytes=4194304,append-bytes-max=262144,retention=100s,loop-frame-bytes=33554432,"
      "operation-records-max=65536",
      "", writers_wait_for_a_large_commit},
-    {"redis-burst", "R-10-burst", "60 transactions meet at a key that was idle", kDistant, "",
+    {"redis-burst", "60 transactions meet at a key that was idle", kDistant, "",
      burst_on_one_key},
-    {"redis-slow-batches", "R-10-slow", "transactions keep sharing commits over slow links",
+    {"redis-slow-batches", "transactions keep sharing commits over slow links",
      kDistant, "", slow_batches},
-    {"redis-busy-workers", "", "260 scripts with dependent reads queue at one key, across zones",
+    {"redis-busy-workers", "260 scripts with dependent reads queue at one key, across zones",
      kDistant, "", busy_workers},
-    {"redis-long-lock", "", "commands of every kind wait for a lock, and those of gone clients end",
+    {"redis-long-lock", "commands of every kind wait for a lock, and those of gone clients end",
      kDistant, "", commands_behind_a_lock},
-    {"redis-watch-turns", "", "a loop of WATCH gets its turns beside scripts, across zones",
+    {"redis-watch-turns", "a loop of WATCH gets its turns beside scripts, across zones",
      kDistant, "", watch_beside_scripts},
-    {"redis-lost-partition", "", "pipelines share a loop with others that name a lost partition",
+    {"redis-lost-partition", "pipelines share a loop with others that name a lost partition",
      "nodes=5,repartitions=on,loops=1,protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,"
      "disk.tail_per_million=0,slow-disk-after-ms=0,timeouts-vary=off,value-bytes-max=200000",
      "", pipelines_beside_a_lost_partition},

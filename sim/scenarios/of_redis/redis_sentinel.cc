@@ -119,19 +119,19 @@ void scan_meets_a_split(Stage& s) {
 }
 
 constexpr Scenario kSentinelScenarios[] = {
-    {"redis-sentinel", "R-sentinel", "the node that the Sentinels name is cut off",
+    {"redis-sentinel", "the node that the Sentinels name is cut off",
      "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast", "", master_is_cut_off, false,
      "sentinel_replaces_master"},
-    {"redis-sentinel-gathering", "", "the Sentinels follow the gathering node",
+    {"redis-sentinel-gathering", "the Sentinels follow the gathering node",
      "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,disk.tail_per_million=0,zones=3,"
      "repartitions=on,balances=on,gathers=on,placement-pace-ms=100,timeouts-vary=off",
      "", master_gathers_the_leaders},
-    {"redis-event-lease", "R-8-lease", "a node misses the notice of a CONFIG SET, and then writes",
+    {"redis-event-lease", "a node misses the notice of a CONFIG SET, and then writes",
      "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast", "", writer_misses_the_setting},
-    {"redis-removed-node", "", "a removed node still has subscribers and writers",
+    {"redis-removed-node", "a removed node still has subscribers and writers",
      "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,disk.tail_per_million=0,net.place=rack",
      "", removed_node_has_clients},
-    {"redis-scan-split", "R-scan", "a partition splits while a SCAN walks it",
+    {"redis-scan-split", "a partition splits while a SCAN walks it",
      "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,repartitions=on", "",
      scan_meets_a_split},
 };
