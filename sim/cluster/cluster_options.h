@@ -80,14 +80,15 @@ struct ClusterOptions {
   // does. Only where nothing that disks or clocks may do can hold it up.
   Duration stop_max;
   Duration restart_min = Duration::millis(50), restart_max = Duration::seconds(2);
-  // Each machine's first so many starts are of the program of the first release, as far as the
-  // cluster can tell.
+  // Each machine's first so many starts are of a program that knows only kOldestLiveLevel.
   uint64_t older_programs = 0;
-  SemanticLevel older_level = kFirstSemanticLevel;  // the highest that the older program knows
-  // Older members serve only registers, so a run with other workloads upgrades them. A lost member
-  // would hold the cluster's level down, so no disk is harmed until the level has risen.
+  // A rolling restart replaces the older programs; otherwise only faults do. A lost member would
+  // hold the cluster's level down, so no disk is harmed until the level has risen.
   bool upgrades = false;
   bool holds_level = false;  // newer programs start with --hold-level
+  // Below kOldestLiveLevel, the cluster looks like one of an earlier release after a full stop. Its
+  // nodes then refuse older programs, so a run has either those or a lower founding level.
+  SemanticLevel founding_level = kCurrentSemanticLevel;
   // The permitted targets of damage (fault_atlas.h).
   FaultAtlas::Mode atlas = FaultAtlas::Mode::kNodes;
   bool garbles_pages = false;   // at power losses

@@ -101,6 +101,7 @@ std::string RunReport::last_line(uint64_t seed) const {
 namespace {
 
 constexpr Duration kPeaceMax = Duration::seconds(60);
+constexpr Duration kLevelRiseMax = Duration::seconds(60);  // in a whole, healed cluster
 constexpr uint64_t kPeaceWrites = 3;
 // Clients go on for so long while a workload has no success after healing.
 constexpr Duration kHealedOvertime = Duration::seconds(120);
@@ -241,10 +242,9 @@ class Run {
     if (!going()) return;
     booted_at_ = world_->now();
     cluster_->run_clients();
-    if (may_lose_a_partition() && !choices_.cluster.upgrades) work_in_peace();
+    if (may_lose_a_partition()) work_in_peace();
     if (choices_.peace) world_->run_until(*choices_.peace);
-    const bool awaits_upgrade = choices_.cluster.upgrades && state_.workload.mix.set == 0;
-    if (choices_.peace || state_.workload.rate == 0 || awaits_upgrade) return;
+    if (choices_.peace || state_.workload.rate == 0) return;
     world_->run_until(
         [&] {
           return cluster_->run.stuck() || state_.history.counts().writes_done >= kPeaceWrites;
@@ -272,8 +272,8 @@ class Run {
     report_.healed_from = world_->now();
     // One cut link is survived only by relays, among nodes that are all members and all serve.
     const bool keeps_cut = plan_->has_cut_link() && choices_.cluster.relays &&
-                           choices_.cluster.older_programs == 0 && !cluster_->members.changed() &&
-                           !cluster_->inspector.is_harmed() && was_founded_;
+                           !cluster_->members.changed() && !cluster_->inspector.is_harmed() &&
+                           was_founded_;
     if (keeps_cut) SOMETIMES(sim_link_stays_cut);
     const bool heals_all = choices_.heals_all || keeps_cut || pacing_->lacks_a_success();
     std::vector<size_t> core = draw_core(heals_all);
@@ -292,11 +292,13 @@ class Run {
         *world_, *cluster_, state_, core, choices_.world.network.give_up_max,
         is_whole ? bad_disks() : BadDisks::kNone, takes_faults && choices_.has_silent_leader,
         takes_faults ? choices_.slow_sync : Duration());
-    // A scenario may change the policy, or pin leaders.
+    // A scenario may change the policy, pin leaders, or hold the level.
     if (!violation && going() && is_whole && !choices_.scenario && !cluster_->members.changed() &&
-        !cluster_->inspector.is_harmed() && serves_all(*cluster_, core))
-      violation = check_leader_policy(*world_, *cluster_, state_,
-                                      choices_.cluster.repartitions.policy, core);
+        !cluster_->inspector.is_harmed() && serves_all(*cluster_, core)) {
+      violation = await_current_level(core);
+      if (!violation && going())
+        violation = check_leader_policy(*world_, *cluster_, state_, founded_policy(), core);
+    }
     if (!violation && going() && (restore_ || choices_.ending != RunEnding::kNone) && !keeps_cut &&
         serves_all(*cluster_, core))
       violation = restore_ ? restore_->run(core) : run_ending(core);
@@ -312,6 +314,33 @@ class Run {
       return;
     }
     cluster_->run.report(violation->kind, violation->text);
+  }
+
+  // `core` has all members. Unless a hold or an older program prevents it, the level rises.
+  std::optional<Violation> await_current_level(const std::vector<size_t>& core) {
+    const auto is_older = [this](size_t node) { return cluster_->upgrades.is_older(node); };
+    if (!state_.workload.may_lack(kCurrentSemanticLevel) || choices_.cluster.holds_level ||
+        std::ranges::any_of(core, is_older))
+      return std::nullopt;
+    SOMETIMES(sim_awaits_the_current_level);
+    const auto has_risen = [this](size_t node) {
+      const auto* meta = cluster_->nodes.state(node, PartitionId(0));
+      return meta && meta->level() == kCurrentSemanticLevel;
+    };
+    const auto is_over = [&] {
+      return cluster_->run.stuck() || std::ranges::any_of(core, has_risen);
+    };
+    if (is_over() || world_->run_until(is_over, world_->now() + kLevelRiseMax)) return std::nullopt;
+    return Violation{"level", fmt::format("the level did not rise to {} within {}\n{}",
+                                          kCurrentSemanticLevel.value(), to_string(kLevelRiseMax),
+                                          cluster_->inspector.describe())};
+  }
+
+  // The clusters of releases before 0.5.0 spread their leaders.
+  placement::Policy founded_policy() const {
+    placement::Policy policy = choices_.cluster.repartitions.policy;
+    if (choices_.cluster.founding_level < kOldestLiveLevel) policy.gathers = false;
+    return policy;
   }
 
   std::optional<Violation> run_ending(const std::vector<size_t>& core) {
@@ -348,9 +377,7 @@ class Run {
   }
 
   BadDisks bad_disks() const {
-    if (!choices_.has_bad_disk || choices_.cluster.older_programs > 0 ||
-        choices_.cluster.sessions_spare > 0)
-      return BadDisks::kNone;
+    if (!choices_.has_bad_disk || choices_.cluster.sessions_spare > 0) return BadDisks::kNone;
     return choices_.cluster.slow_disk.after == Duration() ? BadDisks::kAllButHungStores
                                                           : BadDisks::kAll;
   }
@@ -444,7 +471,7 @@ class Run {
     // A table that is smaller than the writes in flight may refuse the last write of a hand-over.
     constexpr size_t kMetaWritesInFlight = 20;
     if (choices_.cluster.operation_records_max <= kMetaWritesInFlight) bounds.first_failover = {};
-    const Judgement found = check_whole_history(state_, cluster_->observers.lineage(), bounds);
+    const Judgement found = check_whole_history(state_, bounds);
     if (found.finding != Finding::kViolation && report_.healthy)
       if (const Judgement errors = check_availability(state_.history, *report_.healthy);
           errors.finding == Finding::kViolation)

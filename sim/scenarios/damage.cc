@@ -106,7 +106,7 @@ void roll_back(Stage& s, int boots_alone, bool all_restart = false) {
   size_t lead = s.settle();
   size_t old = s.others(lead)[s.random().below(2)];
   DiskImage image = s.image(old);
-  image.entries.erase("progress");  // as an older program leaves it: only its boots expose it
+  image.entries.erase("progress");  // so only its boots expose the copy
   if (all_restart) {
     s.lead_all(lead);
     s.run(Duration::seconds(1));  // the boots so far are on record
@@ -488,76 +488,76 @@ void all_states_are_lost(Stage& s) {
 }
 
 constexpr Scenario kDamageScenarios[] = {
-    {"damage-both-copies", "T-24",
+    {"damage-both-copies",
      "both copies of a batch rot: the node does not vote with the remaining log", "rate=300",
      "drift", vote_is_lost},
-    {"damage-missing-log", "T-24-gone",
+    {"damage-missing-log",
      "the log of a node is removed: the node does not vote without it", "rate=300", "drift",
      log_is_removed, false, "journal_is_gone"},
-    {"store-rot", "T-30", "a node rebuilds its damaged store while the others serve",
+    {"store-rot", "a node rebuilds its damaged store while the others serve",
      "rate=500,log-keep-bytes=0,log-keep-entries=20,flush-interval=200ms,save-entries=1,keys=40,"
      "value-bytes-max=1000",
      "", engine_rots},
-    {"store-lost-with-tail", "T-30-tail",
+    {"store-lost-with-tail",
      "a deposed leader loses its state: empty appends do not confirm its tail",
      "rate=300,log-keep-bytes=67108864,log-keep-entries=1000000,log-keep-total-bytes=1073741824,"
      "log-bytes-max=1073741824,flush-interval=200ms,save-entries=1,keys=40,value-bytes-max=1000",
      "", deposed_loses_its_state},
-    {"store-partial-rot", "T-30-part",
+    {"store-partial-rot",
      "a store rots in two places: unaffected partitions keep their states",
      "engine=rocks,groups=4,buckets=6,hot-percent=0,rate=200,salvage-batch-bytes=1,log-keep-bytes="
      "0,log-keep-entries=20,flush-interval=500ms,save-entries=16,keys=40,value-bytes-max=1000,"
      "scrub-interval-ms=500,scrub-bytes-per-second=67108864",
      "drift", engine_rots_in_part},
-    {"scrub-log", "T-22-scrub", "a scrub repairs the logs of running nodes before a power loss",
+    {"scrub-log", "a scrub repairs the logs of running nodes before a power loss",
      "rate=100,disk.kind=fast,segment-bytes=131072,scrub-interval-ms=100,scrub-bytes-per-second="
      "67108864",
      "drift", rot_is_scrubbed},
-    {"scrub-applied-entries", "T-22-applied",
+    {"scrub-applied-entries",
      "a node starts without entries that its state covers: a scrub repairs the log",
      "disk.kind=fast,segment-bytes=131072,scrub-interval-ms=300,scrub-bytes-per-second=67108864,"
      "flush-interval=1000s,flush-bytes=100000000,log-keep-bytes=67108864,log-keep-entries=1000000,"
      "log-keep-total-bytes=1073741824,log-bytes-max=1073741824",
      "drift", applied_entries_are_lost},
-    {"scrub-store", "T-30-scrub",
+    {"scrub-store",
      "a scrub finds damaged stores on running nodes, which rebuild them",
      "rate=300,log-keep-bytes=0,log-keep-entries=20,flush-interval=200ms,save-entries=1,keys=40,"
      "value-bytes-max=1000,scrub-interval-ms=100,scrub-bytes-per-second=67108864",
      "drift", engine_rot_is_scrubbed},
-    {"store-only-copy", "T-30-only",
+    {"store-only-copy",
      "a node keeps its damaged store if no other member has the data",
      "nodes=2,rate=100,log-keep-bytes=0,log-keep-entries=20,flush-interval=200ms,save-entries=1,"
      "keys=40,value-bytes-max=1000,scrub-interval-ms=300,scrub-bytes-per-second=67108864",
      "drift", only_copy_rots, false, "all_partitions_have_other_voters"},
-    {"store-lost-everywhere", "T-30-all",
+    {"store-lost-everywhere",
      "all have lost a partition's state: it stops, and says why",
      "rate=300,loops=1,log-keep-bytes=0,log-keep-entries=5,flush-interval=200ms,save-entries=1,"
      "keys=40",
      "drift", all_states_are_lost, false, "lost_state_is_nowhere"},
-    {"damage-all-copies", "T-44-all",
+    {"damage-all-copies",
      "all copies of an entry are lost: the partition stops, and says why", "rate=300,loops=1",
      "drift", all_copies_are_lost},
-    {"damage-last-copy-down", "T-44",
+    {"damage-last-copy-down",
      "the only intact copy of an entry is down: the partition waits for it", "rate=300", "drift",
      intact_copy_is_down},
-    {"damage-vote", "T-21",
+    {"damage-vote",
      "a damaged replica votes for no candidate that may lack its lost entries", "rate=300", "drift",
      faulty_tail_votes},
-    {"damage-vote-later-term", "T-21-later",
+    {"damage-vote-later-term",
      "a damaged replica refuses a lagging candidate with a later term", "rate=300", "drift",
      faulty_tail_and_a_later_term},
-    {"damage-last-batch", "T-22-rot",
+    {"damage-last-batch",
      "the last synced batch rots on a node that is down: not taken for a torn tail", "rate=300",
      "batching", rotten_tail},
-    {"damage-empty-disk", "T-25", "a node returns with an empty disk, and does not vote",
+    {"damage-empty-disk", "a node returns with an empty disk, and does not vote",
      "rate=300", "drift", wiped_returns},
-    {"rollback-refused", "T-25-back",
+    {"rollback-refused",
      "a node returns with the disk of an earlier boot: it is refused", "rate=300", "drift",
      rolled_back_returns},
-    {"rollback-many-boots", "T-25-boots-on",
+    {"rollback-many-boots",
      "a rolled-back node boots many times while cut off: it is refused", "rate=300", "drift",
      rolled_back_boots_on},
-    {"rollback-restart-all", "T-25-restart",
+    {"rollback-restart-all",
      "all nodes restart, and only unapplied entries reveal a rolled-back node",
      "rate=300,save-entries=1000000,flush-interval=1000s,flush-bytes=100000000,log-keep-bytes="
      "100000000,log-keep-entries=1000000,log-keep-total-bytes=1000000000,log-bytes-max=1073741824",

@@ -129,14 +129,9 @@ void spreads_for_ephemeral_keys(Stage& s) {
 
 void gathers_after_an_upgrade(Stage& s) {
   s.settle();
-  s.send_command("together");
-  s.run(Duration::seconds(1));
-  for (size_t node = 0; node < s.nodes(); ++node) {
-    s.restart(node);
-    s.writes_go_on("clients write");
-  }
-  s.until("the level rises", [&] {
-    return s.state(0, kMeta) != nullptr && s.state(0, kMeta)->level() >= placement::kGatheringLevel;
+  s.writes_go_on("clients write");
+  s.must("the level rises", [&] {
+    return s.state(0, kMeta) != nullptr && s.state(0, kMeta)->level() == kCurrentSemanticLevel;
   });
   s.run(Duration::seconds(5));
   s.must("the cluster keeps its policy", !s.leader_policy(0).together);
@@ -153,21 +148,21 @@ void gathers_after_an_upgrade(Stage& s) {
   "disk.kind=fast,disk.tail_per_million=0,timeouts-vary=off,sessions-spare=0"
 
 constexpr Scenario kGatheringScenarios[] = {
-    {"gather-founding", "", "the leaders of a new cluster gather on one node",
+    {"gather-founding", "the leaders of a new cluster gather on one node",
      KAHUNA_GATHERING_SPEC ",groups=16,placement-pace-ms=1000", "", gathers_at_founding},
-    {"gather-crash", "", "the gathering node crashes and returns", KAHUNA_GATHERING_SPEC, "",
+    {"gather-crash", "the gathering node crashes and returns", KAHUNA_GATHERING_SPEC, "",
      gathers_after_a_crash},
-    {"gather-zone", "", "leaders move to the preferred zone, leave it in a failure, and return",
+    {"gather-zone", "leaders move to the preferred zone, leave it in a failure, and return",
      KAHUNA_GATHERING_SPEC ",zones=3", "", gathers_in_a_zone},
-    {"gather-pins", "", "leaders that an operator has moved stay away from the gathering node",
+    {"gather-pins", "leaders that an operator has moved stay away from the gathering node",
      KAHUNA_GATHERING_SPEC, "", gathers_beside_pins},
-    {"gather-load", "", "leaders spread while their node is busy, and gather after a calm period",
+    {"gather-load", "leaders spread while their node is busy, and gather after a calm period",
      KAHUNA_GATHERING_SPEC, "", spreads_under_load},
-    {"gather-ephemeral", "", "ephemeral keys outgrow the gathering node, and none is lost",
+    {"gather-ephemeral", "ephemeral keys outgrow the gathering node, and none is lost",
      KAHUNA_GATHERING_SPEC ",ephemeral-bytes=110000,loops=1,loops-vary=off", "",
      spreads_for_ephemeral_keys},
-    {"gather-upgrade", "", "an upgraded cluster gathers its leaders only on a command",
-     KAHUNA_GATHERING_SPEC ",older-programs=1,older-level=11", "", gathers_after_an_upgrade},
+    {"gather-upgrade", "a cluster of an earlier release gathers its leaders only on a command",
+     KAHUNA_GATHERING_SPEC ",founding-level=11", "", gathers_after_an_upgrade},
 };
 
 #undef KAHUNA_GATHERING_SPEC

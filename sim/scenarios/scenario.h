@@ -324,7 +324,6 @@ class Stage final : private ClusterListener {
 
 struct Scenario {
   std::string_view name;
-  std::string_view alias;   // its name in earlier releases; "" = none
   std::string_view text;    // one line: what it is
   std::string_view spec;    // pins, on top of kScenarioSpec; "KEY=VALUE,…"
   std::string_view faults;  // kinds that the seed may add; "" = none
@@ -349,7 +348,7 @@ inline constexpr std::string_view kScenarioSpec =
     "answer-bytes-max=16777216,vacancies=0,guards-growth=off,flushes-take-time=off,older-programs=0,counters=0,"
     "redis=0,etcd=0,usage=0,"
     "rest=0,grpc=0,"
-    "relays=off,holds-level=off,"
+    "relays=off,holds-level=off,founding-level=0,"
     "secure=off,protocol=native,locks=0,sequences=0,ephemerals=0,watches=0,"
     "bank=0,append=0,skew=0,counter=0,inserts=0,order=0,append-si=0,scripts=0,"
     "repartitions=off,fault.repartition=off,replicas=0,thin-partitions=on,zones=0,balances=off,"
@@ -358,7 +357,7 @@ inline constexpr std::string_view kScenarioSpec =
 
 // All of them, by name.
 std::vector<Scenario> scenarios();
-// By name or alias; null if there is none.
+// Null if there is none.
 const Scenario* find_scenario(std::string_view name);
 
 // Where they are told: sim/scenarios/*.cc.

@@ -249,94 +249,59 @@ void commit_reuses_an_id(Stage& s) {
   s.prove("the commit has had a coordinator", s.probe("transaction_is_prepared") > 0);
 }
 
-// Level 11 stores the script's outcome in memory, and level 12 looks for it on disk.
-void script_is_sent_again_at_a_higher_level(Stage& s) {
-  s.settle();
-  const size_t last = 2;
-  for (size_t node = 0; node < last; ++node) s.restart(node);
-  s.settle();
-  s.lead_all(0);
-  OwnClients clients(s, {0});
-  const auto add = [](Suspend fiber, Host& host, client::Client& client) -> Result<std::string> {
-    const client::Script script{.text = "let a = eadd 'one/n' 1 eadd 'two/n' 1 return a",
-                                .timeout = Duration::seconds(60)};
-    ASSIGN_OR_RETURN(const auto outcome,
-                     await<Result<client::ScriptOutcome>>(fiber, [&](auto done) {
-                       client::run_script(host, client, script, std::move(done));
-                     }));
-    return outcome.items.empty() ? outcome.reason : outcome.items[0].value.value_or("");
-  };
-  s.prove("a first script runs", clients.succeeds(clients.start(0, add)));
-  s.withhold_answers();
-  const auto second = clients.start(0, add);
-  s.run(Duration::millis(500));
-  s.prove("the level has not risen yet", s.probe("level_rises") == 0);
-  s.restart(last);
-  s.until("the level rises", [&] { return s.probe("level_rises") > 0; });
-  s.run(Duration::seconds(12));
-  s.heal();
-  s.must("the script gets its first result", clients.succeeds(second) && ***second == "2");
-  const auto third = clients.start(0, add);
-  s.must("it has added once", clients.succeeds(third) && ***third == "3");
-}
-
 constexpr Scenario kTransactionsScenarios[] = {
-    {"txn-ephemeral-upgrade", "", "the level rises before a script on ephemeral keys is sent again",
-     "older-programs=1,older-level=11,slow-disk-after-ms=0,"
-     "operation-records-max=65536,ephemeral-bytes=268435456",
-     "", script_is_sent_again_at_a_higher_level},
-    {"txn-own-claim", "", "a body writes a claimed key outside of its transaction",
+    {"txn-own-claim", "a body writes a claimed key outside of its transaction",
      "slow-disk-after-ms=0", "", body_waits_for_its_own_claim},
-    {"txn-reused-id", "", "a commit over two partitions has the request id of an earlier put",
+    {"txn-reused-id", "a commit over two partitions has the request id of an earlier put",
      "groups=2,slow-disk-after-ms=0", "", commit_reuses_an_id},
-    {"txn-slow-bucket", "", "a slow transaction that names its bucket reads a busy key",
+    {"txn-slow-bucket", "a slow transaction that names its bucket reads a busy key",
      "slow-disk-after-ms=0", "", slow_reads_in_a_bucket},
-    {"txn-ephemeral-failover", "",
+    {"txn-ephemeral-failover",
      "a coordinator dies between its decision and the resolution of an ephemeral write",
      "groups=2,slow-disk-after-ms=0", "", coordinator_dies_before_the_resolution},
-    {"txn-ephemeral-hand-over", "", "a leader hands its ephemeral store over, with an intent",
+    {"txn-ephemeral-hand-over", "a leader hands its ephemeral store over, with an intent",
      "groups=2,slow-disk-after-ms=0", "", ephemeral_intent_is_handed_over},
-    {"txn-lagging-clock", "X-1",
+    {"txn-lagging-clock",
      "a partition that has observed no timestamp is written by a transaction that read elsewhere",
      "groups=3,append=200,skew=100,rate=60", "delay",
      [](Stage& s) { until_hit(s, "client_has_heard_more_than_its_node"); }, false,
      "client_has_heard_more_than_its_node"},
-    {"txn-pending-write", "X-2",
+    {"txn-pending-write",
      "a snapshot is read while an earlier write of the key is on its way",
      "groups=3,counter=300,append=200,rate=400", "delay",
      [](Stage& s) { until_hit(s, "snapshot_waits_for_a_write", 20); }, false,
      "snapshot_waits_for_a_write"},
-    {"txn-late-prepare", "X-3",
+    {"txn-late-prepare",
      "a transaction is aborted for want of a record, and then its Prepare comes",
      "groups=3,append=300,bank=300,rate=300", "delay,clog",
      [](Stage& s) { until_hit(s, "transaction_aborted_before_it_is_prepared", 1); }, false,
      "transaction_aborted_before_it_is_prepared"},
-    {"txn-forgotten", "X-4",
+    {"txn-forgotten",
      "a transaction is resolved and forgotten during a query about its intent",
      "groups=3,append=300,counter=300,rate=400", "delay",
      [](Stage& s) { until_hit(s, "intent_is_gone_when_resolved"); }, false,
      "intent_is_gone_when_resolved"},
-    {"txn-two-coordinators", "X-5", "a client sends one transaction to two coordinators",
+    {"txn-two-coordinators", "a client sends one transaction to two coordinators",
      "groups=3,append=300,bank=300,rate=300,attempt-timeout=100ms,timeout=5s", "delay,clog",
      [](Stage& s) { until_hit(s, "earlier_run_has_ended_the_transaction", 1); }, false,
      "earlier_run_has_ended_the_transaction"},
-    {"txn-retry", "X-6", "a transaction of one entry is sent again after its answer was lost",
+    {"txn-retry", "a transaction of one entry is sent again after its answer was lost",
      "groups=3,counter=300,append=300,rate=300,attempt-timeout=100ms,timeout=5s", "delay,clog",
      [](Stage& s) { until_hit(s, "transaction_is_sent_again"); }, false,
      "transaction_is_sent_again"},
-    {"txn-write-skew", "X-7", "two transactions each write a key that the other has read",
+    {"txn-write-skew", "two transactions each write a key that the other has read",
      "groups=3,skew=600,rate=400", "delay", [](Stage& s) { until_hit(s, "check_meets_an_intent"); },
      false, "check_meets_an_intent"},
-    {"txn-failover", "X-8",
+    {"txn-failover",
      "a leader dies after its partition was checked, and before the decision",
      "groups=3,skew=300,append=300,rate=300", "delay", leaders_die_after_the_check, false,
      "reads_hold_at_the_commit_time"},
-    {"txn-late-version", "X-9",
+    {"txn-late-version",
      "a key gets its version after other keys of the partition have later ones",
      "groups=3,append=300,bank=300,mix.set=100,rate=400", "delay",
      [](Stage& s) { until_hit(s, "resolved_behind_later_versions", 5); }, false,
      "resolved_behind_later_versions"},
-    {"txn-stale-oracle", "X-10",
+    {"txn-stale-oracle",
      "a deposed leader of meta has some of its window of timestamps left",
      "groups=3,append=300,bank=300,rate=300", "delay", oracles_are_deposed},
 };

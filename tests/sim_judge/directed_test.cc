@@ -14,7 +14,8 @@ namespace {
 // `pins`: "KEY=VALUE KEY=VALUE".
 RunOptions small_run_with(const std::string& pins) {
   RunOptions options{.seed = 1};
-  for (const std::string& pin : split_list("engine=memory nodes=3 older-programs=0 " + pins, ' '))
+  for (const std::string& pin :
+       split_list("engine=memory nodes=3 older-programs=0 founding-level=0 " + pins, ' '))
     options.pins.emplace_back(split_list(pin, '=')[0], split_list(pin, '=')[1]);
   return options;
 }
@@ -90,20 +91,45 @@ TEST(Pacing, EndsAStormInWhichNothingSucceeds) {
   EXPECT_EQ(run(eased.spec.substr(eased.spec.find("storms="))).hash, eased.hash);
 }
 
-TEST(OlderMembers, HaveTheLevelOfEachRelease) {
-  for (const auto& [level, workload] :
-       {std::pair("2", "counters"), {"5", "etcd"}, {"8", "redis"}, {"11", "records,contention"}}) {
+TEST(OlderMembers, ServeEachWorkloadAndAreUpgraded) {
+  for (const char* workload : {"counters", "etcd", "redis", "records,contention"}) {
+    RunOptions options = small_run_with("focus=upgrades older-programs=2 holds-level=off");
+    options.workload = workload;
+    options.faults = "off";
+    const RunReport report = run_seed(options).value();
+    EXPECT_EQ(report.verdict, Verdict::kPass) << workload << ": " << report.reason;
+    EXPECT_TRUE(has_reached(report, "level_rises")) << workload;
+  }
+}
+
+TEST(OlderMembers, HaveTheLevelOfTheLastRelease) {
+  RunOptions options = small_run_with("older-level=12");
+  options.until = 1;
+  EXPECT_TRUE(run_seed(options));
+  EXPECT_TRUE(run_seed(small_run_with("older-level=11"))
+                  .error()
+                  .text.starts_with("older-level must be 12, not 11"));
+}
+
+TEST(FoundingLevel, OfEachEarlierReleaseServesAndRises) {
+  for (const auto& [level, workload] : {std::pair("2", "counters,watches"),
+                                        {"5", "etcd"},
+                                        {"8", "redis"},
+                                        {"11", "records,contention"}}) {
     RunOptions options = small_run_with(
-        std::string("focus=upgrades older-programs=2 holds-level=off older-level=") + level);
+        std::string("time=4s rate=40 heal-all=on vacancies=0 founding-level=") + level);
     options.workload = workload;
     options.faults = "off";
     const RunReport report = run_seed(options).value();
     EXPECT_EQ(report.verdict, Verdict::kPass) << level << ": " << report.reason;
     EXPECT_TRUE(has_reached(report, "level_rises")) << level;
   }
-  RunOptions refused = small_run_with("older-level=2");
-  refused.workload = "etcd";
-  EXPECT_EQ(run_seed(refused).error().text, "the workload etcd needs older-level=5 or higher");
+}
+
+TEST(FoundingLevel, ExcludesOlderPrograms) {
+  EXPECT_TRUE(run_seed(small_run_with("founding-level=8 older-programs=1"))
+                  .error()
+                  .text.contains("needs older-programs=0"));
 }
 
 TEST(Failure, ShowsTheRequestsOfItsProtocol) {
