@@ -25,8 +25,9 @@ using journal_test::FakeDisk;
 using journal_test::Machine;
 using Recovered = std::map<PartitionId, RecoveredGroup>;
 
-Options options(bool is_direct) {
+Options options(bool is_direct, uint32_t format = kFirstFormatVersion) {
   Options o;
+  o.format = format;
   o.direct = is_direct;
   o.segment_bytes = is_direct ? 2 * kSegmentBytesMin : kSegmentBytesMin;
   o.batch_bytes_max = 8 * 1024;
@@ -34,10 +35,10 @@ Options options(bool is_direct) {
 }
 
 struct Life {
-  Life(FakeDisk& disk, uint64_t seed, bool is_direct = false)
+  Life(FakeDisk& disk, uint64_t seed, bool is_direct = false, uint32_t format = kFirstFormatVersion)
       : machine(disk, RandomStream(seed, "fuzz")) {
-    bool ended = machine.run([this, is_direct](Suspend s) {
-      auto opened = Journal::open(s, machine.host(), machine.fibers(), options(is_direct),
+    bool ended = machine.run([this, is_direct, format](Suspend s) {
+      auto opened = Journal::open(s, machine.host(), machine.fibers(), options(is_direct, format),
                                   [](Error) { UNREACHABLE("this disk never fails"); });
       if (opened)
         journal = std::move(*opened);
@@ -72,9 +73,8 @@ std::vector<FakeDisk> build_bases() {
     const uint64_t kind = number % 4;
     FakeDisk disk;
     {
-      Life life(disk, kind, /*is_direct=*/number >= 12);
-      if (number >= 4) life.journal->defer_headers();
-      if (number >= 12) life.journal->pack_headers();
+      const uint32_t format = number >= 12 ? kFormatVersion : number >= 4 ? kDeferringFormatVersion : kFirstFormatVersion;
+      Life life(disk, kind, /*is_direct=*/number >= 12, format);
       life.machine.settle();
       life.append(1, 2, 2, 1, 60);
       if (kind >= 1) {

@@ -19,7 +19,7 @@ inline constexpr SemanticLevel kKeyspaceLevel{5};    // keyspaces for the client
 inline constexpr SemanticLevel kConfirmLevel{6};    // leaders mark uncertain reads
 inline constexpr SemanticLevel kLargeStepLevel{6};  // keyspaces: shared places, wider limits
 
-inline constexpr SemanticLevel kCommitMarginLevel{7};     // a keyspace keeps its history longer
+inline constexpr SemanticLevel kCommitMarginLevel{7};  // a keyspace keeps its history longer
 
 inline constexpr SemanticLevel kDatabasesLevel{8};  // databases, pages and the frontends' state
 inline constexpr SemanticLevel kLoadLevel{8};       // the import of a keyspace
@@ -42,14 +42,14 @@ inline constexpr SemanticLevel kLargeTransactionsLevel{11};  // they are prepare
 inline constexpr SemanticLevel kLargeValuesLevel{11};        // Redis strings and elements in pages
 inline constexpr SemanticLevel kNotificationsLevel{11};      // shard channels, events of commands
 
-inline constexpr SemanticLevel kLeasedWritesLevel{12};  // a transaction writes under a lease
-inline constexpr SemanticLevel kUniqueVersionsLevel{12};  // a version names one write of its key
-inline constexpr SemanticLevel kKeptRepliesLevel{12};     // replies stay by time, long ones too
-inline constexpr SemanticLevel kDueKeysLevel{12};         // no commit builds on an unread due key
-inline constexpr SemanticLevel kFieldExpiryLevel{12};     // single fields of a Redis hash expire
-inline constexpr SemanticLevel kHeldKeysLevel{12};        // an import follows a Redis
-inline constexpr SemanticLevel kJoinedStringsLevel{12};   // strings below 1 MiB lie in pages
-inline constexpr SemanticLevel kKeyGroupsLevel{12};  // one request reads several keys
+inline constexpr SemanticLevel kLeasedWritesLevel{12};     // a transaction writes under a lease
+inline constexpr SemanticLevel kUniqueVersionsLevel{12};   // a version names one write of its key
+inline constexpr SemanticLevel kKeptRepliesLevel{12};      // replies stay by time, long ones too
+inline constexpr SemanticLevel kDueKeysLevel{12};          // no commit builds on an unread due key
+inline constexpr SemanticLevel kFieldExpiryLevel{12};      // single fields of a Redis hash expire
+inline constexpr SemanticLevel kHeldKeysLevel{12};         // an import follows a Redis
+inline constexpr SemanticLevel kJoinedStringsLevel{12};    // strings below 1 MiB lie in pages
+inline constexpr SemanticLevel kKeyGroupsLevel{12};        // one request reads several keys
 inline constexpr SemanticLevel kPrefixRetentionLevel{12};  // a prefix has a retention of its own
 // A Prepare may name no time, and a resolution discards an intent above its commit time (I1).
 inline constexpr SemanticLevel kPrepareTimesLevel{12};

@@ -71,8 +71,9 @@ Result<> open_journals(Suspend suspend, Host& host, const journal::Options& opti
   return fail(std::move(error));
 }
 
-Result<journal::RecoveredGroups> read_journals(Suspend suspend, Host& host, const journal::Options& options,
-                                      const node::Layout& layout, bool must_exist) {
+Result<journal::RecoveredGroups> read_journals(Suspend suspend, Host& host,
+                                               const journal::Options& options,
+                                               const node::Layout& layout, bool must_exist) {
   journal::RecoveredGroups all;
   for (size_t loop = 0; loop < layout.loops; ++loop) {
     journal::Options one = options;

@@ -184,10 +184,9 @@ void Attempt::expect(std::string_view name, Revision revision) {
 }
 
 // As partition/format/fence.h describes it.
-void Attempt::require(std::string_view lock, Revision token, std::optional<Revision> newest) {
+void Attempt::require(std::string_view lock, Revision token) {
   const std::string name = std::string(partition::kLockPrefix).append(lock);
-  state_->reads.add_fence(partition::position_of(name), static_cast<uint64_t>(token.value()) + 1,
-                          token.value() >= 0 && newest ? *newest : Revision(INT64_MAX));
+  state_->reads.add_fence(partition::position_of(name), static_cast<uint64_t>(token.value()) + 1);
   state_->reads.note_key(std::string_view(name).substr(partition::kReservedPrefix.size()));
 }
 

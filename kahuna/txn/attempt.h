@@ -201,9 +201,8 @@ class Attempt {
   // The commit succeeds only if the key or lock `name` still has that revision.
   void expect(std::string_view name, Revision revision);
   // The commit succeeds only while the lock has a holder with that token. After a failed commit,
-  // find_hold() of fence.h shows whether the hold has ended. A cluster below level 9 needs the
-  // result of that function as `newest`, and fails the commit without it.
-  void require(std::string_view lock, Revision token, std::optional<Revision> newest);
+  // find_hold() of fence.h shows whether the hold has ended.
+  void require(std::string_view lock, Revision token);
 
   // nullopt: another transaction changed a key that this one read or writes. Start a new attempt
   // with age() and restart(). This attempt cannot be used afterwards.

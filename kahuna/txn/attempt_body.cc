@@ -33,9 +33,9 @@ flatbuffers::Offset<Read> Attempt::State::put_read(flatbuffers::FlatBufferBuilde
 }
 
 void Attempt::State::put_fences(flatbuffers::FlatBufferBuilder& builder, ReadList& list) const {
-  for (const auto& [hold, newest] : reads.fences())
-    list.push_back(CreateRead(builder, bytes_in(builder, hold.first), 0, kLatest.value(),
-                              newest.value(), false, 0, hold.second));
+  for (const auto& [position, identity] : reads.fences())
+    list.push_back(CreateRead(builder, bytes_in(builder, position), 0, kLatest.value(), INT64_MAX,
+                              false, 0, identity));
 }
 
 void Attempt::State::put_writes(flatbuffers::FlatBufferBuilder& builder, const std::string& key,

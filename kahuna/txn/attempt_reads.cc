@@ -44,8 +44,8 @@ void AttemptReads::expect(std::string position, Revision revision) {
   has_conditions_ = true;
 }
 
-void AttemptReads::add_fence(std::string position, uint64_t identity, Revision newest) {
-  fences_.try_emplace({std::move(position), identity}, newest);
+void AttemptReads::add_fence(std::string position, uint64_t identity) {
+  fences_.emplace(std::move(position), identity);
   has_conditions_ = true;
 }
 

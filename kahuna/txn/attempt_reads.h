@@ -29,7 +29,7 @@ class AttemptReads {
     uint64_t identity = 0;    // as in txn::Read
     bool is_adopted = false;  // its version is not known
   };
-  using Fences = std::map<std::pair<std::string, uint64_t>, Revision>;  // by position and identity
+  using Fences = std::set<std::pair<std::string, uint64_t>>;  // position and identity
 
   const std::map<Range, Read>& all() const { return reads_; }
   std::set<Range> ranges() const;
@@ -47,7 +47,7 @@ class AttemptReads {
   void adopt(const std::set<Range>& ranges, Timestamp at, bool is_uncertain);
   void move_to(Timestamp at);
   void expect(std::string position, Revision revision);
-  void add_fence(std::string position, uint64_t identity, Revision newest);
+  void add_fence(std::string position, uint64_t identity);
   // Takes back expect() and add_fence(). Only for reads of snapshots.
   void drop_conditions();
 

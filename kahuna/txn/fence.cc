@@ -8,8 +8,7 @@
 
 namespace kahuna::txn {
 
-Result<std::optional<Revision>> find_hold(Suspend s, RequestSender& sender, std::string_view lock,
-                                          Revision token) {
+Result<bool> find_hold(Suspend s, RequestSender& sender, std::string_view lock, Revision token) {
   const auto show = [&](auto done) {
     sender.ask({.kind = static_cast<uint8_t>(wire::RequestKind::LockShow),
                 .key = std::string(partition::kLockPrefix).append(lock)},
@@ -19,8 +18,8 @@ Result<std::optional<Revision>> find_hold(Suspend s, RequestSender& sender, std:
   const auto held = Body<locks::Held>::read(reply.body);
   if (!held) return fail(ErrorCode::kVersion, "a node's answer is malformed");
   for (const locks::Holder* holder : all((*held)->holders()))
-    if (holder->token() == token.value()) return reply.revision;
-  return std::nullopt;
+    if (holder->token() == token.value()) return true;
+  return false;
 }
 
 }  // namespace kahuna::txn

@@ -260,7 +260,7 @@ class LockModel {
     const bool writes = random.chance(1, 2);
     client::Transaction txn(test_.client(), {});
     if (writes) txn.put(key, "1");
-    txn.require(name_, Revision(token), std::nullopt);
+    txn.require(name_, Revision(token));
     const auto committed = test_.call<std::optional<client::Committed>>(
         fmt::format("commit with the token {}, writes={}", token, writes),
         [&](auto done) { txn.commit(std::move(done)); });

@@ -6,7 +6,7 @@
 #include <fstream>
 
 #include "kahuna/cli/server/cores.h"
-#include "kahuna/cli/server/former_journals.h"
+#include "kahuna/migrations/journal_room.h"
 
 namespace kahuna::cli {
 namespace {
@@ -93,15 +93,15 @@ TEST(DefaultLoops, FitTheOtherLimitsOfAMachineWithManyCores) {
 using FormerJournals = MachineMemory;
 
 TEST_F(FormerJournals, DecideTheLoopsOnlyIfTheirCopyMayNotFit) {
-  EXPECT_EQ(journals_without_room(root_ + "/absent", 0), std::nullopt);
+  EXPECT_EQ(migrations::journals_without_room(root_ + "/absent", 0), std::nullopt);
   write("/data/journal-0.7/00000001", "x");
-  EXPECT_EQ(journals_without_room(root_ + "/data", 0), std::nullopt);
+  EXPECT_EQ(migrations::journals_without_room(root_ + "/data", 0), std::nullopt);
   write("/data/journal-1.7/00000001", "x");
   write("/data/journal-2.7/00000001", "x");
   write("/data/journal-0.9/00000001", "of a copy that has failed");
-  EXPECT_EQ(journals_in(root_ + "/data"), 3U);
-  EXPECT_EQ(journals_without_room(root_ + "/data", 50 << 20), 3U);
-  EXPECT_EQ(journals_without_room(root_ + "/data", kGibibyte), std::nullopt);
+  EXPECT_EQ(migrations::journals_in(root_ + "/data"), 3U);
+  EXPECT_EQ(migrations::journals_without_room(root_ + "/data", 50 << 20), 3U);
+  EXPECT_EQ(migrations::journals_without_room(root_ + "/data", kGibibyte), std::nullopt);
 }
 
 TEST(EngineJobs, TakeTheCoresThatTheLoopsLeave) {

@@ -172,8 +172,9 @@ TEST(JournalFormats, AJournalOfFormat1GoesOnInFormat2AtOnce) {
   add_and_settle(h, 1);
   EXPECT_EQ(h.disk.durable_writes - before, 2U);
 
-  h.journal->defer_headers();
-  h.machine->settle();
+  h.defers_headers = true;
+  h.kill();
+  open_ready(h);
   add_and_settle(h, 1);
   before = h.disk.durable_writes;
   add_and_settle(h, 1);

@@ -77,6 +77,9 @@ std::string Harness::open() {
   open_error.reset();
   fatal.reset();
   disk.failed_syncs = 0;
+  options.format = packs_headers    ? journal::kFormatVersion
+                   : defers_headers ? journal::kDeferringFormatVersion
+                                    : journal::kFirstFormatVersion;
   bool ended = machine->run([this](Suspend s) {
     auto opened = Journal::open(s, machine->host(), machine->fibers(), options,
                                 [this](Error error) { fatal = std::move(error); });
@@ -88,8 +91,6 @@ std::string Harness::open() {
   if (!ended) return "open did not end";
   if (open_error) return "open failed: " + open_error->text;
   if (remembers) journal->set_memory(memory());
-  if (defers_headers) journal->defer_headers();
-  if (packs_headers) journal->pack_headers();
   return check_recovered(journal->take_recovered());
 }
 

@@ -69,8 +69,8 @@ class Harness {
   journal::Options options;
   RandomStream random;
   std::string failure;
-  bool defers_headers = false;     // each open is followed by Journal::defer_headers()
-  bool packs_headers = false;      // ... and by Journal::pack_headers()
+  bool defers_headers = false;     // the next open writes format 2
+  bool packs_headers = false;      // ... or format 3
   bool remembers = true;           // the journal may have entries from memory()
   bool expect_faulty = false;      // faulty tails may be reported,
   bool is_uncertain = false;       // the last open has marked a group so

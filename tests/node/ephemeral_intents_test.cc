@@ -107,7 +107,9 @@ class ScriptOverBothKinds : public testing::Test {
         parameters.push_back(scripts::CreateParameter(builder, its_name, its_key));
       }
       const auto its_text = bytes_in(builder, text);
-      return scripts::CreateRun(builder, its_text, 0, builder.CreateVector(parameters));
+      return scripts::CreateRun(builder, its_text, 0, builder.CreateVector(parameters),
+                                /*only_compiles=*/false, /*no_wait=*/false, /*may_extend=*/false,
+                                /*extra_ms=*/0, /*reports_loss=*/true);
     });
     request.timeout = 5_s;
     return node_.ask(std::move(request));

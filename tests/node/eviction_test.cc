@@ -7,6 +7,7 @@
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/indexes/caches.h"
 #include "kahuna/txn/timeline.h"
+#include "runtime/old_levels.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "tests/partition/replica.h"

@@ -7,6 +7,7 @@
 #include "kahuna/partition/format/map.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/format/hidden_keys.h"
+#include "kahuna/partition/state/token_floor.h"
 #include "runtime/check.h"
 #include "tests/node/manual_host.h"
 
@@ -134,6 +135,10 @@ class GroupsTest : public testing::Test, public Groups::Hooks {
   }
   void propose(uint64_t sequence) {
     CHECK(groups_->propose(descriptor_.id, command(sequence), sequence).has_value());
+    // The first write of a term waits for a timestamp.
+    if (!questions_.empty())
+      groups_->proposer().on_timestamp(std::exchange(questions_, {}).back(),
+                                       Timestamp(kTimelineBegins.value() + 100));
   }
 
   void send(const raft::Message&) override {}
@@ -200,7 +205,6 @@ TEST_F(GroupsTest, APartitionSharesNoQuestionThatIsAnswered) {
     ASSERT_TRUE(groups_->lifecycle().add(descriptors[id.value()], true, {}, {}));
   groups_->start();
   turns_.advance(Duration::millis(1));
-  groups_->set_level(kCurrentSemanticLevel);  // from now on leaders need a timestamp
   for (const PartitionId id : {PartitionId(1), PartitionId(2)}) {
     ASSERT_TRUE(groups_->propose(id, command(id.value()), id.value()));
     ASSERT_EQ(questions_.size(), id.value());
@@ -212,12 +216,13 @@ TEST_F(GroupsTest, APartitionSharesNoQuestionThatIsAnswered) {
 
 TEST_F(GroupsTest, ACommandOfALaterLevelIsNotProposedAndMayBeRetried) {
   write(1);
-  partition::Command later = command(2);
-  later.key = partition::database_key(1, std::string(partition::kKeyBytesMax, 'k'));
+  const partition::Command later{
+      .kind = partition::kTokenFloor,
+      .body = partition::encode_floor_raise({descriptor_.start, Revision(100)})};
   const Result<> early = groups_->propose(PartitionId(1), partition::Command(later), 2);
   ASSERT_FALSE(early);
-  EXPECT_EQ(early.error().code, ErrorCode::kUnavailable);
-  groups_->set_level(kDatabasesLevel);
+  EXPECT_EQ(early.error().code, ErrorCode::kVersion);
+  groups_->set_level(kTokenFloorLevel);
   EXPECT_TRUE(groups_->propose(PartitionId(1), partition::Command(later), 2));
 }
 

@@ -35,7 +35,8 @@ class LockedRetry : public testing::Test {
       const std::vector parameters{scripts::CreateParameter(builder, name, value)};
       const auto its_text = bytes_in(builder, text);
       return scripts::CreateRun(builder, its_text, 0, builder.CreateVector(parameters),
-                                /*only_compiles=*/false, /*no_wait=*/true);
+                                /*only_compiles=*/false, /*no_wait=*/true, /*may_extend=*/false,
+                                /*extra_ms=*/0, /*reports_loss=*/true);
     });
     return request;
   }

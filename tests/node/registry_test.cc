@@ -23,11 +23,11 @@ class RegistryTest : public testing::Test, public Meta, public Registry::Hooks {
                                                {.operation_records_max = operation_records_max, .reply_kept_ms = 0});
     CHECK(state.has_value());
     meta_ = std::make_unique<partition::StateMachine>(std::move(*state));
-    registry_.open(NodeId(1), {{1, 11}}, "founding");
+    registry_.open(NodeId(1), {{1, 11}}, "founding", founded_);
   }
   partition::StateMachine* state() const override { return meta_.get(); }
   void failed(const Error&) override { ++failures_; }
-  bool leads() const override { return true; }
+  bool leads() const override { return leads_; }
   void visit_unapplied(const std::function<void(const raft::Entry&)>& visit) const override {
     for (const raft::Entry& entry : unapplied_) visit(entry);
   }
@@ -52,6 +52,8 @@ class RegistryTest : public testing::Test, public Meta, public Registry::Hooks {
   Registry registry_{turns_.host(), *this, *this};
   Index next_ = raft::kFoundingBase.index.next();
   Timestamp heard_;
+  SemanticLevel founded_ = kOldestLiveLevel;
+  bool leads_ = true;
   size_t proposals_ = 0, failures_ = 0;
   std::vector<raft::Entry> unapplied_;
 };
@@ -161,13 +163,13 @@ TEST_F(RegistryHold, OutlastsTheFlagThatAskedForIt) {
   upgrade_the_last_member(/*wants_hold=*/true);
   upgrade_the_last_member(/*wants_hold=*/false);
   EXPECT_TRUE(registry_.is_held());
-  EXPECT_EQ(registry_.level(), kFirstSemanticLevel);
+  EXPECT_EQ(registry_.level(), kOldestLiveLevel);
 }
 
 TEST_F(RegistryHold, NeedsNoFlag) {
   change("hold");
   upgrade_the_last_member(/*wants_hold=*/false);
-  EXPECT_EQ(registry_.level(), kFirstSemanticLevel);
+  EXPECT_EQ(registry_.level(), kOldestLiveLevel);
 }
 
 TEST_F(RegistryHold, EndsWithAReleaseAlthoughTheFlagStays) {
@@ -175,6 +177,42 @@ TEST_F(RegistryHold, EndsWithAReleaseAlthoughTheFlagStays) {
   change("release");
   EXPECT_FALSE(registry_.is_held());
   EXPECT_EQ(registry_.level(), kCurrentSemanticLevel);
+}
+
+// Y5. The second member never answers.
+class RegistryFloor : public RegistryTest {
+ protected:
+  std::vector<NodeId> members() const override { return {NodeId(1), NodeId(2)}; }
+  // Returns the record after the leader's work. An empty `stored` is a cluster that has none.
+  std::string raise(const std::string& stored) {
+    founded_ = SemanticLevel(5);
+    leads_ = false;
+    open(partition::kOperationRecordsMax);
+    if (!stored.empty()) {
+      EXPECT_TRUE(propose({.operation = {7, 1, Watermark(1)}, .key = kLevelKey, .value = stored},
+                          [](auto) {}));
+    }
+    EXPECT_TRUE(turns_.settle());
+    EXPECT_EQ(registry_.level(), kOldestLiveLevel);
+    EXPECT_FALSE(registry_.has_recorded_floor());
+    leads_ = true;
+    registry_.update();
+    EXPECT_TRUE(turns_.settle());
+    EXPECT_TRUE(registry_.has_recorded_floor());
+    return read(kLevelKey).value().value().value;
+  }
+};
+
+TEST_F(RegistryFloor, IsRecordedForAClusterWithoutARecord) {
+  EXPECT_EQ(raise(""), "12");
+}
+
+TEST_F(RegistryFloor, IsRecordedWithoutTheOtherMembers) {
+  EXPECT_EQ(raise("8 released 11"), "12");
+}
+
+TEST_F(RegistryFloor, KeepsAHold) {
+  EXPECT_EQ(raise("11 held"), "12 held");
 }
 
 class RegistryDamage : public RegistryTest {

@@ -67,7 +67,7 @@ class SalvageTest : public testing::Test {
       engine::WriteBatch batch;
       std::string value;
       for (const partition::Descriptor& descriptor : partitions_) {
-        partition::make_record_value({.value = "value"}, kFirstSemanticLevel, value);
+        partition::make_record_value({.value = "value"}, value);
         for (int number : {0, 1}) batch.put(record_of(descriptor, number), value);
         partition::make_state_value({}, value);
         batch.put(partition::make_state_row(descriptor.id),

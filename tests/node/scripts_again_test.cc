@@ -99,7 +99,8 @@ class Client {
       }
       const auto text = bytes_in(builder, case_.text);
       return scripts::CreateRun(builder, text, 0, builder.CreateVector(parameters),
-                                /*only_compiles=*/false, /*no_wait=*/case_.is_locked);
+                                /*only_compiles=*/false, /*no_wait=*/case_.is_locked,
+                                /*may_extend=*/false, /*extra_ms=*/0, /*reports_loss=*/true);
     });
     request.timeout = 5_s;
     request.again = again;

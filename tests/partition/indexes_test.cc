@@ -272,7 +272,7 @@ TEST_F(Indexes, WritesOfAnOlderProgramMakeThemVoid) {
   engine::WriteBatch older;
   std::string row, value;
   make_record_row(position_of("new"), Timestamp(1), store_.next_index(), 0, row);
-  make_record_value({.revision = Revision(0)}, kCurrentSemanticLevel, value);
+  make_record_value({.revision = Revision(0)}, value);
   older.put(row, value);
   const std::string gone = position_of(key("k", 0));
   older.remove_range(rows_from(engine::RowKind::kRecord, gone),

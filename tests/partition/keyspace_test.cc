@@ -87,7 +87,7 @@ struct Keyspace : testing::Test {
                                   .fields = root.fields,
                                   .created = root.created,
                                   .value = restored},
-                                 kKeyspaceLevel, value);
+                                 value);
     engine::WriteBatch batch;
     batch.put(row, value);
     CHECK(replica.engine().write(batch).has_value());

@@ -38,9 +38,9 @@ Result<> Survivor::open(const std::string& directory, const std::string& scratch
   const journal::Options reading{
       .on_entry = [&traces](PartitionId, const raft::Entry& entry) { traces.add(entry); }};
   RETURN_IF_ERROR(directory_->run([&](Suspend s) -> Result<> {
-    ASSIGN_OR_RETURN(
-        logs, migrations::read_journals(s, directory_->host(), reading, directory_->identity().layout(),
-                                  /*must_exist=*/true));
+    ASSIGN_OR_RETURN(logs, migrations::read_journals(s, directory_->host(), reading,
+                                                     directory_->identity().layout(),
+                                                     /*must_exist=*/true));
     return {};
   }));
   RETURN_IF_ERROR(copy_engine(directory + "/engine", scratch + "/engine", /*links=*/true));

@@ -237,7 +237,7 @@ Result<Fences> require_fences(Call& call, txn::Attempt& attempt) {
     const Revision token(fence.number("token"));
     if (lock.empty() || !fence.has("token"))
       return fail(ErrorCode::kInvalid, "a fence needs the lock's name and the token of the hold");
-    attempt.require(lock, token, std::nullopt);
+    attempt.require(lock, token);
     fences.emplace_back(lock, token);
   }
   return fences;

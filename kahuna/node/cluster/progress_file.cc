@@ -20,8 +20,7 @@ static_assert(sizeof(ProgressHead) + (BootCounters::kEntriesMax * sizeof(BootCou
 
 std::string encode_progress(const ProgressRecord& record) {
   std::string bytes = std::string(sizeof(ProgressHead), '\0') + record.counters.encode();
-  ProgressHead head{0, static_cast<uint16_t>(bytes.size()), record.is_copy, 0,
-                    record.sequence};
+  ProgressHead head{0, static_cast<uint16_t>(bytes.size()), record.is_copy, 0, record.sequence};
   std::memcpy(bytes.data(), &head, sizeof head);
   head.crc = crc32c(as_bytes(std::string_view(bytes).substr(sizeof head.crc)));
   std::memcpy(bytes.data(), &head, sizeof head);

@@ -38,7 +38,7 @@ namespace kahuna::node {
 struct WatchQuery {
   std::string key;
   bool prefix = false;
-  bool wants_puts = false;    // with spans_databases()
+  bool wants_puts = false;  // with spans_databases()
   // It watches the keys of all databases, and gets deletions, expiries and noted events.
   bool spans_databases() const { return prefix && key == partition::kDatabasePrefix; }
   struct Part {

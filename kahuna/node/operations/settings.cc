@@ -73,7 +73,8 @@ Result<std::string> with_stored_history(std::string_view written, std::string_vi
     if (!quota.retention_ms) quota.retention_ms = old.retention_ms;
     if (!quota.revisions) quota.revisions = old.revisions;
     RETURN_IF_ERROR(validate_history(quota, old, usual));
-    quota.has_defaults_of_a_cache = quota.evicts() && (!old.evicts() || old.has_defaults_of_a_cache);
+    quota.has_defaults_of_a_cache =
+        quota.evicts() && (!old.evicts() || old.has_defaults_of_a_cache);
   }
   return encode(quotas);
 }
@@ -107,9 +108,8 @@ void Settings::serve(Call&& call) {
   if (command.key == kQuotasSetting && !command.body.empty())
     command.body = with_stored_policies(command.body, setting->value);
   if (setting_key(command.key) == setting_key(kQuotasSetting) && !command.body.empty()) {
-    Result<std::string> whole =
-        with_stored_history(command.body, setting->value,
-                            service_.options().limits.retention->get()->usual());
+    Result<std::string> whole = with_stored_history(
+        command.body, setting->value, service_.options().limits.retention->get()->usual());
     if (!whole) return call.done({.error = std::move(whole.error())});
     command.body = *std::move(whole);
   }

@@ -127,11 +127,9 @@ void Dialers::sync() {
 
 std::vector<const Dialer*> Dialers::relays_for(const Dialer& dialer) const {
   std::vector<const Dialer*> relays;
-  if (!context_.options.uses_relays || !dialer.member)
-    return relays;
+  if (!context_.options.uses_relays || !dialer.member) return relays;
   for (const auto& other : dialers_)
-    if (other->member != dialer.member && is_direct(*other))
-      relays.push_back(other.get());
+    if (other->member != dialer.member && is_direct(*other)) relays.push_back(other.get());
   return relays;
 }
 

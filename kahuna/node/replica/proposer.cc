@@ -24,25 +24,10 @@ size_t bytes_of(const partition::Command& command) {
          (command.conditions.if_value ? command.conditions.if_value->size() : 0);
 }
 
-// A transaction of an old kind may use names or fields of a later level. Its sender has then learned
-// of that level before this leader, and the replicas would refuse the entry as malformed.
-bool needs_later_level(SemanticLevel level, const partition::Kind& kind,
-                       const partition::Command& command) {
-  if (level >= kCurrentSemanticLevel ||
-      (!kind.checks_itself && command.key.size() <= partition::kKeyBytesMax))
-    return false;
-  const Payload entry = partition::encode(command, LogTime());
-  return !partition::read_command(entry.view(), level) && partition::read_command(entry.view());
-}
-
 // KND2 of partition/state/kinds.h.
 Result<> allows(SemanticLevel level, const partition::Command& command) {
   const partition::Kind* kind = partition::find_kind(command.kind);
-  if (kind && kind->level <= level) {
-    if (!needs_later_level(level, *kind, command)) return {};
-    return fail(ErrorCode::kUnavailable,
-                "the partition's leader does not know yet that all members are upgraded");
-  }
+  if (kind && kind->level <= level) return {};
   return fail(level_refusal("this cluster does not know '" +
                             std::string(kind ? kind->name : "this command") +
                             "' yet: it will once all of its members run a version that does"));

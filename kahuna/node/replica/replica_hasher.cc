@@ -8,10 +8,10 @@ Result<Index> ReplicaHasher::request(PartitionId id) {
   Group* group = groups_.find(id);
   if (groups_.stopped() || group == nullptr || !group->leads() || !group->replica.can_serve())
     return fail(ErrorCode::kNotLeader, "this node does not lead the partition");
-  ASSIGN_OR_RETURN(const raft::LogPosition position,
-                   group->replica.propose(clock_.now(), raft::EntryKind::kNoop,
-                                          Payload(std::string(partition::kStateHashVersion)),
-                                          kOldestLiveLevel));
+  ASSIGN_OR_RETURN(
+      const raft::LogPosition position,
+      group->replica.propose(clock_.now(), raft::EntryKind::kNoop,
+                             Payload(std::string(partition::kStateHashVersion)), kOldestLiveLevel));
   groups_.touch(*group);
   return position.index;
 }

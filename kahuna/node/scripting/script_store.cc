@@ -287,11 +287,11 @@ Result<int64_t> ScriptStore::next(const std::string& sequence) {
 }
 
 Result<> ScriptStore::require(const std::string& lock, int64_t token) {
-  ASSIGN_OR_RETURN(const auto newest, txn::find_hold(s_, world_.durable, lock, Revision(token)));
-  if (!newest)
+  ASSIGN_OR_RETURN(const bool is_held, txn::find_hold(s_, world_.durable, lock, Revision(token)));
+  if (!is_held)
     return fail(ErrorCode::kInvalid,
                 "The lock '" + lock + "' is not held with the token " + std::to_string(token));
-  world_.attempts.persistent->require(lock, Revision(token), newest);
+  world_.attempts.persistent->require(lock, Revision(token));
   return {};
 }
 

@@ -112,9 +112,7 @@ class Scripts::Unit final : public TxnUnit {
   }
 
   // Another attempt reads and writes its ephemeral keys.
-  bool has_two_attempts() const {
-    return !job_->ephemeral.empty() && !is_ephemeral;
-  }
+  bool has_two_attempts() const { return !job_->ephemeral.empty() && !is_ephemeral; }
 
   txn::TransactionOptions options_for(const Batch& batch) const {
     const bool is_one = job_->is_in_one_partition();

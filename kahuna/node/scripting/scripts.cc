@@ -166,8 +166,8 @@ void Scripts::begin(Request&& request, const std::string& hash, Program program,
   if ((*body)->only_compiles()) return done(script_answer(text_reply(*program, hash)));
   // Such a client would take a lost result for an empty one.
   if (!(*body)->reports_loss())
-    return done(refused({ErrorCode::kVersion,
-                         "this client is from before 0.5.0; upgrade it to run scripts"}));
+    return done(refused(
+        {ErrorCode::kVersion, "this client is from before 0.5.0; upgrade it to run scripts"}));
   auto job = std::make_shared<Job>(Job{.request = std::move(request),
                                        .done = std::move(done),
                                        .program = std::move(program),

@@ -29,9 +29,9 @@ void LockQueues::serve_handovers() {
     adopt_places(id_of(command.key, call.request.ephemeral), command.body);
     call.done({.answer = Answer::kDone});
   };
-  service_.handlers().add(kPlacesRequest, {.permission = partition::Permission::kAdmin,
-                                           .sender = Sender::kNode,
-                                           .serve = serve});
+  service_.handlers().add(
+      kPlacesRequest,
+      {.permission = partition::Permission::kAdmin, .sender = Sender::kNode, .serve = serve});
 }
 
 void LockQueues::send_places(const std::string& lock, Queue& queue) {

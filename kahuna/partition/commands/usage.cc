@@ -293,9 +293,10 @@ std::optional<UsageQuery> decode_usage_query(std::string_view body) {
     query.caches.prefixes.push_back({policy, cache->victims()});
   }
   using enum UsageQuery::What;
-  const bool is_sound = (query.what == kGroups || query.what == kPrefixes || query.lists_leases()) &&
-                        query.from >= user_positions() && query.from.size() <= 8 * kKeyBytesMax &&
-                        (query.to.empty() || query.from < query.to);
+  const bool is_sound =
+      (query.what == kGroups || query.what == kPrefixes || query.lists_leases()) &&
+      query.from >= user_positions() && query.from.size() <= 8 * kKeyBytesMax &&
+      (query.to.empty() || query.from < query.to);
   return is_sound ? std::optional(std::move(query)) : std::nullopt;
 }
 

@@ -1,8 +1,8 @@
 // A fence is a transaction's read of a lock whose identity is the token of a hold, plus one. It is
 // valid while that hold exists, whatever other holders do.
 //
-// Its revision is the lock's newest token when its sender saw the hold. Entries
-// below kFenceLevel compare only that, so they miss the end of one hold among several.
+// Its revision counts only in entries below kFenceLevel, where it is the lock's newest token when its
+// sender saw the hold.
 #pragma once
 
 #include <string_view>

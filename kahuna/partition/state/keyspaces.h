@@ -8,7 +8,7 @@
 
 namespace kahuna::partition {
 
-inline constexpr uint8_t kKeyspaceType = 4;                 // of a record (record.h)
+inline constexpr uint8_t kKeyspaceType = 4;  // of a record (record.h)
 
 // For Outcome::kBusy, and for reads meanwhile.
 Error keyspace_is_busy();

@@ -148,7 +148,7 @@ class LaggingSurvivor {
   OfflineProcess process_;
   RandomStream random_;
   const partition::Limits limits_;
-  node::RecoveredGroups logs_;
+  journal::RecoveredGroups logs_;
   std::vector<std::pair<PartitionId, raft::Entry>> journal_;
 
  public:

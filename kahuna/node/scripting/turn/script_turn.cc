@@ -108,10 +108,7 @@ class TurnStore final : public script::Store {
       cursor = std::move(page.cursor);
       if (!cursor.empty()) continue;
       if (records_reads_)
-        readings_.push_back({.from = range.start,
-                             .to = range.end,
-                             .sum = sum,
-                             .identity = 1});
+        readings_.push_back({.from = range.start, .to = range.end, .sum = sum, .identity = 1});
       return found;
     }
   }

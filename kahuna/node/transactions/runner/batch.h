@@ -136,7 +136,7 @@ class Batch {
   const std::string anchor_;
   TxnUnits units_;
   const Kind kind_;
-  Timestamp unit_age_;       // the last age that an attempt has taken from a unit
+  Timestamp unit_age_;  // the last age that an attempt has taken from a unit
   bool has_committed_ = false;
   size_t conflicts_ = 0;
   std::string conflict_;                    // the last key

@@ -69,9 +69,9 @@ Result<txn::Attempt*> Batch::begin(txn::TransactionOptions options) {
   };
   const OperationId id = new_id();
   attempt_.reset();
-  sender_ = std::make_unique<RouterSender>(
-      world_.router, world_.host.random("attempt", id.sequence), id,
-      new_id, observed, first_deadline(), first.is_ephemeral);
+  sender_ =
+      std::make_unique<RouterSender>(world_.router, world_.host.random("attempt", id.sequence), id,
+                                     new_id, observed, first_deadline(), first.is_ephemeral);
   sender_->charge = std::make_shared<MemoryCharge>(
       make_counted<MemoryAccount>(world_.service.budget(), MemoryAccount::Kind::kSignedIn));
   if (avoids_outages()) sender_->limits.refusals_for = kOutageMax;

@@ -117,7 +117,9 @@ bool shows_versions(const txn::Transaction& plan) {
     // A comparison with 0 tests only whether the key exists.
     return (of == Of::kVersion || of == Of::kCreated) && condition->number() != 0;
   };
-  const auto is_get = [](const txn::Step* step) { return StepKind{step->what()} == StepKind::kGet; };
+  const auto is_get = [](const txn::Step* step) {
+    return StepKind{step->what()} == StepKind::kGet;
+  };
   return std::ranges::any_of(all(plan.conditions()), names_version) ||
          std::ranges::any_of(all(plan.then()), is_get) ||
          std::ranges::any_of(all(plan.otherwise()), is_get);
@@ -360,8 +362,7 @@ void run_plan(Runner& runner, Time now, Call&& call) {
                                 "no receipts; use conditions"}});
   const std::string anchor = call.request.command.key;
   auto unit = std::make_shared<PlanUnit>(std::move(call), now);
-  if (unit->may_share())
-    return runner.enqueue(Runner::Type::kPlan, anchor, std::move(unit));
+  if (unit->may_share()) return runner.enqueue(Runner::Type::kPlan, anchor, std::move(unit));
   runner.run_alone(anchor, std::move(unit));
 }
 
