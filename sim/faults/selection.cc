@@ -20,8 +20,7 @@ Result<Selection> Selection::parse(std::string_view text) {
     ASSIGN_OR_RETURN(NumberRange range, parse_range(std::string_view(part).substr(mark + 1)));
     if (range.last - range.first >= kRangeMax)
       return fail(ErrorCode::kInvalid, fmt::format("'{}' is too long a range", part));
-    for (uint64_t n = range.first; n <= range.last; ++n)
-      selection.add(part.substr(0, mark), n);
+    for (uint64_t n = range.first; n <= range.last; ++n) selection.add(part.substr(0, mark), n);
   }
   return selection;
 }

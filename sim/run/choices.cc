@@ -22,13 +22,12 @@ struct Bound {
   uint64_t least, most;
   bool fixed;  // a scenario's value cannot be changed, since its script names each item
 };
-constexpr Bound kBounds[] = {
-    {"nodes", 1, node::kNodesMax, true},
-    {"vacancies", 0, node::kNodesMax - 1, true},
-    {"replicas", 0, raft::kVotersMax, false},
-    {"groups", 1, node::kPartitionsMax, true},
-    {"loops", 1, kLoopsMax, false},
-    {"founding-level", 0, kCurrentSemanticLevel.value(), false}};
+constexpr Bound kBounds[] = {{"nodes", 1, node::kNodesMax, true},
+                             {"vacancies", 0, node::kNodesMax - 1, true},
+                             {"replicas", 0, raft::kVotersMax, false},
+                             {"groups", 1, node::kPartitionsMax, true},
+                             {"loops", 1, kLoopsMax, false},
+                             {"founding-level", 0, kCurrentSemanticLevel.value(), false}};
 
 class ChoiceDraws {
  public:

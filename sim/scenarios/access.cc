@@ -433,8 +433,7 @@ void names_are_forged(Stage& s) {
 }
 
 constexpr Scenario kScenarios[] = {
-    {"auth-native",
-     "rights change while a user sends scans, transactions, scripts and ends leases",
+    {"auth-native", "rights change while a user sends scans, transactions, scripts and ends leases",
      "secure=on,groups=3,rate=20,sessions-spare=0,operation-records-max=65536", "",
      [](Stage& s) { Trial(s, {Door::kNative}).run(true); }},
     {"auth-http", "rights change while a user is connected by REST and gRPC",
@@ -449,8 +448,7 @@ constexpr Scenario kScenarios[] = {
      right_is_revoked_behind_a_node},
     {"auth-impostor", "clients and nodes connect under the name of another node",
      "secure=on,rate=20,sessions-spare=0,operation-records-max=65536", "", names_are_forged},
-    {"auth-late-start",
-     "a node without root's password starts, and has missed the first users",
+    {"auth-late-start", "a node without root's password starts, and has missed the first users",
      "secure=on,protocol=http,rate=20,sessions-spare=0,operation-records-max=65536", "",
      node_has_missed_the_users},
     {"auth-waiters", "a user is deleted or loses a right while its requests wait",

@@ -48,9 +48,8 @@ void change_places(Stage& s) {
 }
 
 constexpr Scenario kAddressesScenarios[] = {
-    {"address-change",
-     "two members come back elsewhere, and find only the third where it was", "", "drift",
-     comes_back_elsewhere},
+    {"address-change", "two members come back elsewhere, and find only the third where it was", "",
+     "drift", comes_back_elsewhere},
     {"address-swap", "two members come back, each under the other's address", "", "drift",
      change_places},
 };

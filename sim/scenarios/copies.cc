@@ -119,19 +119,19 @@ void founder_has_a_separate_cluster(Stage& s) {
 
 constexpr Scenario kCopyScenarios[] = {
     {"clone-all", "all members are cloned at once", "", "drift", all_are_cloned},
-    {"clone-fresh", "a clone lacks nothing, and does not reach its original", "",
-     "drift", clone_is_up_to_date},
-    {"clone-cut-off", "a clone reaches only a member that is cut off", "nodes=5",
-     "drift", clone_reaches_a_cut_off_member, false, "accepted_copy_is_revoked"},
+    {"clone-fresh", "a clone lacks nothing, and does not reach its original", "", "drift",
+     clone_is_up_to_date},
+    {"clone-cut-off", "a clone reaches only a member that is cut off", "nodes=5", "drift",
+     clone_reaches_a_cut_off_member, false, "accepted_copy_is_revoked"},
     {"clone-forgotten", "a clone is older than all boots that the members remember",
      "rate=2,engine=memory,sign-of-life-timeouts=1", "", clone_from_a_forgotten_boot, false,
      "copy_from_a_forgotten_boot_refused"},
     {"founding-lost-volume", "the first node of a grown cluster starts on an empty disk",
      "nodes=3,vacancies=2", "drift", first_node_loses_its_volume, false, "second_cluster_stops"},
-    {"founding-separately", "a cluster's only member has founders of another cluster", "",
-     "drift", founder_has_a_separate_cluster, false, "founder_is_of_another_cluster"},
-    {"rollback-live-copy", "a node returns with a snapshot that was taken while it ran",
-     "", "drift", reverted_within_its_boot},
+    {"founding-separately", "a cluster's only member has founders of another cluster", "", "drift",
+     founder_has_a_separate_cluster, false, "founder_is_of_another_cluster"},
+    {"rollback-live-copy", "a node returns with a snapshot that was taken while it ran", "",
+     "drift", reverted_within_its_boot},
 };
 
 }  // namespace

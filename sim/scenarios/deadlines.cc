@@ -434,8 +434,7 @@ void ephemeral_keys_outlive_a_stalled_disk(Stage& s) {
 
 // A slow disk would move leaders at times that the scenarios do not expect.
 constexpr Scenario kDeadlineScenarios[] = {
-    {"ttl-hand-over",
-     "hand-overs, restarts, a split and a merge add nothing to a time to live",
+    {"ttl-hand-over", "hand-overs, restarts, a split and a merge add nothing to a time to live",
      "repartitions=on,rate=1,slow-disk-after-ms=0", "", planned_changes_add_no_time},
     {"ttl-crash",
      "a crash adds a second to an idle key, and the time without a leader and 1 % to a lock",

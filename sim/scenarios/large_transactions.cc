@@ -214,8 +214,8 @@ constexpr std::string_view kLargeSpec =
     "journal-pending-bytes=67108864,log-bytes-max=1073741824,operation-records-max=65536";
 
 constexpr std::array kLargeScenarios{
-    Scenario{"txn-large-crash", "a node dies at each step of a large transaction", kLargeSpec,
-             "", crash_beside_pieces},
+    Scenario{"txn-large-crash", "a node dies at each step of a large transaction", kLargeSpec, "",
+             crash_beside_pieces},
     Scenario{"txn-large-hot-key", "a large transaction shares a key with many small ones",
              kLargeSpec, "", write_beside_pieces},
     Scenario{"txn-large-expiring", "a transaction commits over keys that expire one by one",

@@ -85,8 +85,7 @@ constexpr Scenario kLinkScenarios[] = {
      "the link between two leaders is cut, and a partition splits: every node serves",
      "nodes=5,relays=on,repartitions=on,protocol=redis,rate=20,sessions-spare=0", "",
      link_between_leaders},
-    {"relay-failures",
-     "a follower is cut from its leader, with TLS, and the relays fail in turn",
+    {"relay-failures", "a follower is cut from its leader, with TLS, and the relays fail in turn",
      "nodes=5,relays=on,secure=on,rate=20,sessions-spare=0", "", relays_fail},
 };
 

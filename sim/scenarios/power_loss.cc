@@ -85,11 +85,9 @@ constexpr Scenario kPowerLossScenarios[] = {
     {"garbled-single-node",
      "power losses garble pages of the only node: it starts, and loses nothing",
      "nodes=1,rate=300,garbled-pages=on", "", garble_all_nodes},
-    {"garbled-waits",
-     "an acknowledged batch looks torn: the partition waits for its other copy",
+    {"garbled-waits", "an acknowledged batch looks torn: the partition waits for its other copy",
      "rate=30,segment-bytes=1048576,loops=1", "", only_the_absent_node_knows},
-    {"garbled-repair",
-     "an acknowledged batch looks torn: the leader alone repairs it",
+    {"garbled-repair", "an acknowledged batch looks torn: the leader alone repairs it",
      "rate=30,segment-bytes=1048576,loops=1,disk.kind=fast", "", leader_repairs},
 };
 

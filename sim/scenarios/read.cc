@@ -227,8 +227,8 @@ void connected_to_no_use(Stage& s) {
 }
 
 constexpr Scenario kReadScenarios[] = {
-    {"client-failover", "clients of cut-off nodes move to other nodes", "nodes=5,rate=100",
-     "drift", connected_to_no_use},
+    {"client-failover", "clients of cut-off nodes move to other nodes", "nodes=5,rate=100", "drift",
+     connected_to_no_use},
     {"forward-to-leader", "clients reach only followers, which forward their requests",
      "rate=300,clients=4", "delay", asked_elsewhere},
     {"read-unapplied-log", "new leaders have not applied their logs yet: no read is stale",
@@ -238,14 +238,12 @@ constexpr Scenario kReadScenarios[] = {
      "rate=300", "drift,batching", paused_leader_is_read},
     {"read-cut-off-leader", "clients read from a leader that is cut off from its peers",
      "rate=300,mix.get=60", "delay,drift", cut_off_leader_is_read},
-    {"read-bridged-leader",
-     "a deposed leader reaches only a follower that has moved on",
+    {"read-bridged-leader", "a deposed leader reaches only a follower that has moved on",
      "rate=0,reads=quorum,quiesce=off,expiry=0,leases=0,counts-downtime=off", "delay",
      bridge_to_a_deposed_leader},
     {"forward-resets", "connections between nodes break under forwarded requests",
      "rate=1000,clients=5,processes=40", "half-open,random-reset", broken_connections},
-    {"client-restarts",
-     "nodes restart under load: every error says whether a retry is safe",
+    {"client-restarts", "nodes restart under load: every error says whether a retry is safe",
      "rate=300,replace-clients=on,replace-every=500ms", "reset,half-open", clients_meet_restarts},
     {"client-retries", "replies are lost and clients retry: no write is applied twice",
      "rate=200,mix.set=60,timeout=8s,attempt-timeout=200ms", "delay,drift", answers_lost},
@@ -256,8 +254,7 @@ constexpr Scenario kReadScenarios[] = {
      "6s,"
      "attempt-timeout=3s,snapshot-part-bytes=262144",
      "drift", paused_lease},
-    {"read-new-leader",
-     "the first reads of a new leader wait for its own term and for the state",
+    {"read-new-leader", "the first reads of a new leader wait for its own term and for the state",
      "rate=300,mix.get=60,save-entries=1,unsaved-factor=1,fault.stall-engine.every=500ms,fault."
      "span_max=500ms",
      "stall-engine,batching", first_reads},

@@ -216,8 +216,7 @@ constexpr Scenario kSplitScenarios[] = {
      "repartitions=on,rate=0,flush-bytes=4194304,flush-interval=60s,flushes-take-time=on,"
      "flush-takes=30s,engine=memory,quiesce=off",
      "", parent_leaves_after_a_crashed_split, false, "split_is_recalled_by_its_child"},
-    {"move-drain",
-     "a cluster with replicas on all nodes goes to three of each, and drains a node",
+    {"move-drain", "a cluster with replicas on all nodes goes to three of each, and drains a node",
      "repartitions=on,nodes=5,groups=3,flush-interval=500ms", "", factor_falls_and_a_node_drains},
 };
 

@@ -112,8 +112,7 @@ constexpr Scenario kTimeScenarios[] = {
     {"time-drift",
      "monotonic clocks run apart, leap and stand still: log time is never ahead of them all",
      "rate=300,reads=quorum,counts-downtime=off", "delay", clocks_go_their_ways},
-    {"time-in-snapshot",
-     "log time is sent with the state, and is there again after a restart",
+    {"time-in-snapshot", "log time is sent with the state, and is there again after a restart",
      "log-keep-bytes=0,log-keep-entries=5,flush-interval=200ms,save-entries=1", "delay",
      kept_with_the_state},
 };

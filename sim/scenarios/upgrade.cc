@@ -71,8 +71,7 @@ constexpr Scenario kUpgradeScenarios[] = {
     {"upgrade-snapshot", "a newer program sends its state to an older one",
      "older-programs=2,log-keep-bytes=1000,log-keep-entries=5,flush-interval=200ms,save-entries=1",
      "", older_member_is_sent_a_state},
-    {"upgrade-hold",
-     "all members are upgraded under a hold, go back, and are upgraded for good",
+    {"upgrade-hold", "all members are upgraded under a hold, go back, and are upgraded for good",
      "older-programs=1,holds-level=on", "", taken_back_under_a_hold},
 };
 

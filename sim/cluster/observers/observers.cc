@@ -71,9 +71,9 @@ class Observers::Watcher final : public node::Observer {
     all_.deadlines_.applied(group, entry.index, state);
     // Raft's own entries have a lower level, which changes no rule.
     if (entry.kind == raft::EntryKind::kCommand && entry.level < kOldestLiveLevel)
-      all_.run_.report("level", fmt::format("entry {} of partition {} is a command of level {}",
-                                            entry.index.value(), group.value(),
-                                            entry.level.value()));
+      all_.run_.report("level",
+                       fmt::format("entry {} of partition {} is a command of level {}",
+                                   entry.index.value(), group.value(), entry.level.value()));
     if (group == node::kMetaPartition) all_.upgrades_.check_level(entry);
     follow_lineage(group, entry, state);
     if (auto wrong = retries_.on_apply(entry, state)) all_.run_.report("lineage", *wrong);

@@ -235,8 +235,8 @@ void Channels::publish(Suspend s, Connection& connection, uint64_t arrival, uint
   std::vector<std::pair<Message*, size_t>> last_commands;
   for (uint64_t left = random.between(1, 4); left > 0; --left) {
     const std::string text = std::to_string(messages.size());
-    Message& message = messages.emplace_back(caller_.begin(kPrefix, arrival),
-                                             draw_channel(random), publisher);
+    Message& message =
+        messages.emplace_back(caller_.begin(kPrefix, arrival), draw_channel(random), publisher);
     for (Command& command : draw_publish(message.channel, text, random))
       commands.push_back(std::move(command));
     last_commands.emplace_back(&message, commands.size() - 1);

@@ -77,11 +77,9 @@ DrawOptions Sessions::take_session(RandomStream& random) {
   }
   const size_t session = idle_.back();
   idle_.pop_back();
-  return {session,
-          transcript().sessions[session].kind,
+  return {session, transcript().sessions[session].kind,
           transcript().has_right_clocks ? std::optional(wall_ms()) : std::nullopt,
-          transcript().sessions[session].database,
-          transcript().sessions[session].pipelines.size()};
+          transcript().sessions[session].database, transcript().sessions[session].pipelines.size()};
 }
 
 void Sessions::send_pipelines(Suspend s, uint64_t arrival, RandomStream& random) {
