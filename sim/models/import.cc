@@ -100,7 +100,7 @@ class ImportModel final : importer::Scratch, collections::Storage {
     importer::WriteOptions options{.if_absent = if_absent_, .commit_bytes = 1500};
     if (trouble_ != Trouble::kNone) options.staging_ttl = kShortStagingTtl;
     importer::KeyWriter writer(test_.client(), options);
-    importer::PageStore pages(kCurrentSemanticLevel, random_.next(), this, /*memory_bytes=*/1024);
+    importer::PageStore pages(random_.next(), this, /*memory_bytes=*/1024);
     const auto on_key = [&](importer::StoredKey key) {
       if (const auto tree = partition::tree_of(key.value); tree && !has_interrupted_)
         first_page_ = partition::page_key(key.name, *tree, 1);
@@ -166,7 +166,6 @@ class ImportModel final : importer::Scratch, collections::Storage {
   }
   void write_page(std::string_view, collections::PageId, std::string) override {}
   void remove_page(std::string_view, collections::PageId) override {}
-  bool has_collections() const override { return true; }
   uint64_t random() override { return 0; }
 
   ModelTest& test_;

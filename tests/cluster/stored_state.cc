@@ -62,8 +62,8 @@ class Rows {
     CHECK(partition::read_operations_row(row, value, operations).has_value());
     for (const partition::OperationRow& operation : operations) {
       std::string one;
-      partition::begin_operations_value(kCurrentSemanticLevel, one);
-      partition::append_operation(operation, kCurrentSemanticLevel, one);
+      partition::begin_operations_value(one);
+      partition::append_operation(operation, one);
       operations_.emplace_back(row.substr(1, 8), operation.stamp, one);
     }
     return true;
