@@ -8,6 +8,7 @@
 #include <numeric>
 #include <optional>
 
+#include "kahuna/migrations/founding_level.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 #include "sim/checkers/checker.h"
@@ -339,7 +340,7 @@ class Run {
   // The clusters of releases before 0.5.0 spread their leaders.
   placement::Policy founded_policy() const {
     placement::Policy policy = choices_.cluster.repartitions.policy;
-    if (choices_.cluster.founding_level < kOldestLiveLevel) policy.gathers = false;
+    if (!migrations::gathers_leaders(choices_.cluster.founding_level)) policy.gathers = false;
     return policy;
   }
 
