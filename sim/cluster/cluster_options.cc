@@ -400,6 +400,11 @@ node::Options Cluster::node_options(size_t node) {
   o.journal.segment_bytes = options_.segment_bytes;
   o.journal.direct = options_.is_journal_direct;
   o.has_journal_for_each_loop = options_.journals_vary && nodes.dice("journals", node).chance(1, 2);
+  // A later start then meets the journal of an earlier release, as after a full stop.
+  if (options_.founding_level < kOldestLiveLevel && nodes[node].directory_starts <= 1)
+    o.journal.format = static_cast<uint32_t>(
+        nodes.dice("journal-format", node)
+            .between(journal::kFirstFormatVersion, journal::kDeferringFormatVersion));
   o.journal.distrust_tears = options_.distrust_tears;
   o.value_bytes_max = options_.value_bytes_max;
   o.journal.batch_bytes_max = std::min(options_.journal_batch_bytes, options_.segment_bytes / 2);
