@@ -9,6 +9,7 @@
 #include "kahuna/backup/recovery/settlement.h"
 #include "kahuna/client/transactions.h"
 #include "kahuna/engine/retries.h"
+#include "kahuna/migrations/journals.h"
 #include "runtime/probe.h"
 #include "sim/cluster/endings/offline_process.h"
 
@@ -138,7 +139,7 @@ class LaggingSurvivor {
       journal_.emplace_back(id, entry);
     }};
     return process_.run([&](Suspend s) -> Result<> {
-      ASSIGN_OR_RETURN(logs_, node::read_journals(s, process_.host(), reading,
+      ASSIGN_OR_RETURN(logs_, migrations::read_journals(s, process_.host(), reading,
                                                   process_.parts().identity->layout(),
                                                   /*must_exist=*/true));
       return {};
