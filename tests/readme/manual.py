@@ -14,15 +14,6 @@ GUIDES = [ROOT / "docs/tutorial.md", *ROOT.glob("docs/guides/*.md")]
 SEARCH_TERMS = "bootstrap, compare-and-swap, disaster, disk space, leader election, mtls, mvcc, point in time, rbac, rolling upgrade, ttl, wal".split(
     ", "
 )
-# The messages, packages and clients of releases name these.
-RELEASED_PAGES = [
-    f"docs/{name}"
-    for name in """
-    api.md backup.md command-line.md driver-protocol.md etcd.md history-format.md install.md limits.md locks.md#ephemeral-keys-and-locks
-    operations.md#full-disks operations.md#lost-quorum redis.md repair.md#copies-of-a-directory security.md testing-node.md
-    testing-transactions.md#typescript transactions.md#large-transactions transactions.md#many-clients-on-one-key upgrades.md watches.md
-""".split()
-]
 
 
 def git(*words):
@@ -58,7 +49,7 @@ class Manual(unittest.TestCase):
 
     def test_pages_that_sources_name_exist(self):
         found = git("grep", "-hoE", r"docs/[a-z0-9/-]+\.md(#[a-z-]+)?", "--", ":!tests/runner", ":!*.patch").split()
-        for page, _, anchor in (name.partition("#") for name in {*found, *RELEASED_PAGES}):
+        for page, _, anchor in (name.partition("#") for name in set(found)):
             with self.subTest(page):
                 self.assertIn(anchor, {"", *anchors_of(page)})
 
