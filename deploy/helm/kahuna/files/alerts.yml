@@ -77,8 +77,7 @@ groups:
           summary: "{{ $labels.instance }} found replicas with different data"
           description: "kahuna scrub names the nodes. See docs/guides/repair.md."
       - alert: KahunaVersionsDiffer
-        # Nodes of 0.3.0 have no kahuna_build_info.
-        expr: count by (job) (count by (job, version) (kahuna_build_info or on (job, instance) kahuna_serving)) > 1
+        expr: count by (job) (count by (job, version) (kahuna_build_info)) > 1
         for: 1d
         labels: {severity: warning}
         annotations:
