@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -33,14 +35,15 @@ type response interface {
 
 // operation is one call over all its attempts.
 type operation struct {
-	client  *Client
-	method  string
-	request proto.Message
-	idField protoreflect.FieldDescriptor // nil: the call only reads, or has its id already
-	wait    time.Duration                // for which the server may keep the request
-	inDoubt bool                         // an attempt may have been executed
-	reason  Reason                       // of the last attempt
-	age     string                       // its place in a queue
+	client   *Client
+	method   string
+	request  proto.Message
+	idField  protoreflect.FieldDescriptor // nil: the call only reads, or has its id already
+	wait     time.Duration                // for which the server may keep the request
+	inDoubt  bool                         // an attempt may have been executed
+	reason   Reason                       // of the last attempt
+	age      string                       // its place in a queue
+	oldNodes []string                     // the endpoints that have failed the nodeCheck
 
 	// Of a script. Its node ends it by the usual deadline, unless it turns out to be large.
 	usual   context.Context
@@ -112,6 +115,9 @@ func (o *operation) run(ctx context.Context, reply response) error {
 	if lacksHTTP2(last) {
 		last = fmt.Errorf("%v; the endpoints must be the nodes' --http addresses, with TLS only if they have it", last)
 	}
+	if len(o.oldNodes) > 0 && !errors.Is(last, errOldNode) {
+		last = fmt.Errorf("%v; %w", last, o.oldNodesError())
+	}
 	cause := context.Cause(ctx)
 	if lifetime.Err() != nil {
 		cause = ErrClosed
@@ -168,12 +174,16 @@ func (o *operation) attempt(call context.Context, reply response, timeout time.D
 	var reached peer.Peer
 	needsCluster := o.method != pb.Cluster_Status_FullMethodName
 	if needsCluster {
-		err = c.cluster.learn(ctx, link)
+		if err = link.checkNode(ctx); err == nil {
+			err = c.cluster.learn(ctx, link)
+		} else if errors.Is(err, errOldNode) {
+			return o.onOldNode(link)
+		}
 	}
 	if err == nil {
 		err = link.conn.Invoke(c.cluster.named(ctx), o.method, o.request, reply, grpc.Trailer(&trailer), grpc.Peer(&reached))
 	}
-	o.reason = reasonIn(trailer, err)
+	o.reason = reasonIn(trailer)
 	if err == nil || first(trailer, "kahuna-outcome") != "" {
 		link.answers.Add(1)
 		if c.cluster.isReplaced(o.reason) {
@@ -225,6 +235,29 @@ func (o *operation) refused(err error) error {
 		return fmt.Errorf("%w: a retry was refused: %v", ErrUnknownOutcome, err)
 	}
 	return kind
+}
+
+// onOldNode ends the call once all endpoints are too old.
+func (o *operation) onOldNode(l *link) (isFinal bool, err error) {
+	pool := o.client.pool
+	pool.leave(l)
+	if address := pool.endpoints[l.endpoint].address; !slices.Contains(o.oldNodes, address) {
+		o.oldNodes = append(o.oldNodes, address)
+	}
+	for number := range pool.endpoints {
+		if !slices.Contains(o.oldNodes, pool.endpoints[number].address) {
+			return false, o.oldNodesError()
+		}
+	}
+	kind := ErrInvalid
+	if o.inDoubt {
+		kind = ErrUnknownOutcome
+	}
+	return true, withReason(fmt.Errorf("%w: %v", kind, o.oldNodesError()), ReasonUnknownKind)
+}
+
+func (o *operation) oldNodesError() error {
+	return fmt.Errorf("%s: %w", strings.Join(o.oldNodes, ", "), errOldNode)
 }
 
 func (o *operation) replaced() error {

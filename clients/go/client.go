@@ -50,7 +50,6 @@ type Client struct {
 	cluster       clusterPin
 	watermark     atomic.Int64
 	openCalls     atomic.Int64
-	oldNodeSeen   [len(readFeatures)]atomic.Pointer[time.Time] // when a node last refused each
 	authorization string
 	timeout       time.Duration
 	ephemeral     bool

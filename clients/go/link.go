@@ -27,6 +27,7 @@ type link struct {
 	endpoint int
 	forWaits bool
 	opened   time.Time
+	check    *nodeCheck
 	answers  atomic.Int64
 	inUse    context.Context // its end ends the calls
 	end      context.CancelFunc

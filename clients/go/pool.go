@@ -46,8 +46,10 @@ type pool struct {
 
 // dial returns a link that connects at its first call.
 func (p *pool) dial(endpoint int, forWaits bool) (*link, error) {
-	conn, err := grpc.NewClient("passthrough:///"+p.endpoints[endpoint].address, p.options...)
-	l := &link{conn: conn, endpoint: endpoint, forWaits: forWaits, opened: time.Now()}
+	check := &nodeCheck{running: make(chan struct{}, 1)}
+	options := append(slices.Clip(p.options), grpc.WithStatsHandler(check))
+	conn, err := grpc.NewClient("passthrough:///"+p.endpoints[endpoint].address, options...)
+	l := &link{conn: conn, check: check, endpoint: endpoint, forWaits: forWaits, opened: time.Now()}
 	l.inUse, l.end = context.WithCancel(context.Background())
 	return l, err
 }

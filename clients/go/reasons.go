@@ -31,6 +31,7 @@ const (
 	ReasonReadOnly          Reason = "read-only"
 	ReasonOtherCluster      Reason = "other-cluster"
 	ReasonUnknownField      Reason = "unknown-field"
+	ReasonUnknownKind       Reason = "unknown-kind"
 	ReasonClientClosed      Reason = "client-closed"
 )
 
@@ -62,37 +63,17 @@ func withReason(err error, reason Reason) error {
 	return &reasonError{err, reason}
 }
 
-// Only this file may decide by the text of an error. Nodes before 0.5.0 send no reasons.
-var releasedTexts = []struct {
-	code       codes.Code
-	begin, end string
-	reason     Reason
-}{
-	{codes.NotFound, "the lease ", " has ended", ReasonLeaseEnded},
-	{codes.FailedPrecondition, "the sequence has too few numbers left", "", ReasonSequenceExhausted},
-	{codes.InvalidArgument, "versions of that time are not kept", "", ReasonVersionsNotKept},
-	{codes.InvalidArgument, "the read has more than 3 MiB", "", ReasonReplyTooLarge},
-	{codes.InvalidArgument, "the bucket '", "' has more than 3 MiB", ReasonReplyTooLarge},
-	{codes.InvalidArgument, "the quota of ", "", ReasonQuota},
-	{codes.InvalidArgument, "Syntax error", "", ReasonSyntax},
-	{codes.InvalidArgument, "this server does not know the field", "", ReasonUnknownField},
-	{codes.Aborted, "another transaction has changed or locked ", "", ReasonConflict},
-	{codes.Unavailable, "the write timed out in a queue", "", ReasonQueueTimeout},
-	{codes.Unavailable, "this node belongs to another cluster", "", ReasonOtherCluster},
-}
-
 // reasonIn returns the reason of a call's status.
-func reasonIn(trailer metadata.MD, err error) Reason {
-	if sent := first(trailer, "kahuna-reason"); sent != "" || err == nil {
-		return Reason(sent)
-	}
+func reasonIn(trailer metadata.MD) Reason { return Reason(first(trailer, "kahuna-reason")) }
+
+// Only this file may decide by the text of an error.
+
+// lacksMethod reports whether a node has refused a method as unknown. A proxy that allows only some
+// methods answers with the same code. The second text is that of 0.2.0, which has no kahuna.v1.
+func lacksMethod(err error) bool {
 	got := status.Convert(err)
-	for _, each := range releasedTexts {
-		if got.Code() == each.code && strings.HasPrefix(got.Message(), each.begin) && strings.HasSuffix(got.Message(), each.end) {
-			return each.reason
-		}
-	}
-	return ""
+	return got.Code() == codes.Unimplemented &&
+		(strings.HasPrefix(got.Message(), "there is no such method;") || strings.HasPrefix(got.Message(), "there is no method /"))
 }
 
 // gRPC reports these two failures only by its texts.

@@ -23,9 +23,5 @@ func (c *Client) RunScript(ctx context.Context, script string, parameters map[st
 	for name, value := range parameters {
 		request.Parameters = append(request.Parameters, &pb.Parameter{Name: name, Value: value})
 	}
-	response, err := callAndWait[pb.ScriptResponse](ctx, c, pb.Scripts_Run_FullMethodName, request, timeout)
-	if response.GetValuesLost() { // from an older server
-		return nil, ErrResultLost
-	}
-	return response, err
+	return callAndWait[pb.ScriptResponse](ctx, c, pb.Scripts_Run_FullMethodName, request, timeout)
 }

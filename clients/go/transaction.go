@@ -37,7 +37,7 @@ type Transaction struct {
 	hasEnded bool
 
 	reads  int
-	base   []byte        // a state without reads; older nodes send none
+	base   []byte        // a state without reads
 	extra  time.Duration // that its size adds to the timeout
 	queues bool          // the cluster has automatic locks
 
@@ -217,7 +217,6 @@ func (t *Transaction) end() error {
 	if t.commit.ReadOnly && len(t.writes) > 0 {
 		return errReadOnly
 	}
-	t.commit.Locks, t.commit.ReadOnly = false, false // the states say as much, and older nodes refuse these
 	t.commit.Writes = t.steps()
 	ctx, cancel := t.grow(extraTime(&t.commit))
 	defer cancel()
@@ -256,9 +255,6 @@ func (t *Transaction) read(request *pb.ReadRequest) ([]*pb.Entry, error) {
 		t.failed = errReadOnly
 		return nil, t.failed
 	}
-	if t.commit.Locks || len(request.TakeLocks) > 0 { // an older node takes none, so the commit must validate
-		t.commit.Isolation = pb.CommitRequest_ISOLATION_SERIALIZABLE
-	}
 	kept := t.commit.States
 	switch {
 	case t.reads == 0:
@@ -266,7 +262,7 @@ func (t *Transaction) read(request *pb.ReadRequest) ([]*pb.Entry, error) {
 	case t.reads%chainedReads == 0 || len(kept[len(kept)-1]) > chainedBytes:
 		request.State = kept[0]
 		// A read after a lock must be as new as the lock.
-		if t.hasExplicitLocks || len(request.State) > chainedBytes && t.base != nil {
+		if t.hasExplicitLocks || len(request.State) > chainedBytes {
 			request.State = t.base
 		}
 	default:
@@ -277,15 +273,12 @@ func (t *Transaction) read(request *pb.ReadRequest) ([]*pb.Entry, error) {
 	const perCall = 2 * time.Millisecond
 	ctx, cancel := t.grow(perCall + extraTime(request))
 	defer cancel()
-	reply, err := t.client.sendRead(ctx, request)
+	reply, err := call[pb.ReadResponse](ctx, t.client, pb.Transactions_Read_FullMethodName, request)
 	if err != nil {
 		if !exceedsResponse(err) { // otherwise the caller reads less
 			t.failed = err
 		}
 		return nil, err
-	}
-	if reply == nil { // an older node takes no locks
-		return nil, nil
 	}
 	t.commit.States = append(kept, reply.State)
 	t.reads++

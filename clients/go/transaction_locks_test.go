@@ -135,6 +135,22 @@ func TestLocksValidateEachChainOfReads(t *testing.T) {
 	}
 }
 
+func TestALockMakesATransactionSerializable(t *testing.T) {
+	db, runs := connect(t, kahuna.Config{Timeout: time.Minute}), 0
+	expect(t, db.Transact(t.Context(), func(txn *kahuna.Transaction) error {
+		must(txn.Get("skew/read"))
+		must(0, txn.Lock("skew/written"))
+		if runs++; runs == 1 {
+			must(db.Put(t.Context(), "skew/read", nil))
+		}
+		txn.Put("skew/written", nil)
+		return nil
+	}, kahuna.SnapshotIsolation()), nil)
+	if runs != 2 {
+		t.Errorf("a change of a read led to %d runs", runs)
+	}
+}
+
 func TestAReadOnlyTransactionTakesNoLocks(t *testing.T) {
 	db := connect(t, inspecting(func(request any) error {
 		if read, _ := request.(*pb.ReadRequest); read.GetQueue() {
@@ -149,20 +165,6 @@ func TestAReadOnlyTransactionTakesNoLocks(t *testing.T) {
 	} {
 		expectReason(t, db.Transact(t.Context(), body, kahuna.ReadOnly()), kahuna.ErrInvalid, kahuna.ReasonReadOnly)
 	}
-}
-
-func TestLocksAreLeftOutOnAnOlderNode(t *testing.T) {
-	db := connect(t, inspecting(func(request any) error {
-		if read, _ := request.(*pb.ReadRequest); read.GetLocks() || read.GetTakeLocks() != nil {
-			return status.Error(codes.InvalidArgument, "this server does not know the field number 6")
-		}
-		return nil
-	}))
-	expect(t, db.Transact(t.Context(), func(txn *kahuna.Transaction) error {
-		must(0, txn.Lock("older/k"))
-		add(txn, "older/k", 1)
-		return nil
-	}, kahuna.Locks()), nil)
 }
 
 func TestTransactionsWriteLeasesAndKeepTimesToLive(t *testing.T) {

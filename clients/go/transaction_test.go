@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"kahuna"
 	pb "kahuna/api/v1"
@@ -100,15 +98,6 @@ func TestTransactionsReadAndKeepExpiries(t *testing.T) {
 		return nil
 	}), nil)
 	check(must(db.List(ctx, "expiry/")).Entries)
-}
-
-func TestTransactionsRunOnAnOlderNode(t *testing.T) {
-	transfer(t, connect(t, inspecting(func(request any) error {
-		if read, _ := request.(*pb.ReadRequest); read.GetQueue() || read.GetRetry().GetWrittenKeys() != nil {
-			return status.Error(codes.InvalidArgument, "this server does not know the field number 5")
-		}
-		return nil
-	})), 8)
 }
 
 func TestTransactionsReleaseTheirLocks(t *testing.T) {

@@ -76,18 +76,5 @@ func (t *Txn) Else(steps ...*Step) *Txn {
 
 // Commit runs the transaction. The response's Succeeded says which steps ran.
 func (t *Txn) Commit(ctx context.Context) (*pb.RunResponse, error) {
-	response, err := call[pb.RunResponse](ctx, t.client, pb.Transactions_Run_FullMethodName, &t.request)
-	if !response.GetResultsLost() {
-		return response, err
-	}
-	steps := t.request.Otherwise
-	if response.Succeeded {
-		steps = t.request.Then
-	}
-	for _, step := range steps {
-		if step.GetPut() == nil {
-			return nil, ErrResultLost
-		}
-	}
-	return response, nil
+	return call[pb.RunResponse](ctx, t.client, pb.Transactions_Run_FullMethodName, &t.request)
 }

@@ -105,7 +105,7 @@ func (w *watcher) run(ctx context.Context) {
 			return
 		}
 		err = w.follow(ctx, link)
-		refused, reason := refusal(err), reasonIn(w.trailer, err)
+		refused, reason := refusal(err), reasonIn(w.trailer)
 		if refused != nil {
 			refused = withReason(refused, reason)
 		}
@@ -141,6 +141,9 @@ func (w *watcher) follow(watch context.Context, link *link) error {
 	silence := time.AfterFunc(attemptTimeout<<min(w.failures/len(w.client.pool.endpoints), 3), cancel)
 	defer silence.Stop()
 	w.trailer = nil
+	if err := link.checkNode(ctx); err != nil {
+		return err
+	}
 	stream, err := pb.NewKeysClient(link.conn).Watch(w.client.cluster.named(ctx), w.request)
 	if err == nil {
 		defer func() { w.trailer = stream.Trailer() }()
