@@ -93,6 +93,7 @@ def main() -> None:
     python_client.skip_if_unmet()
     program, cache, seeds = (*sys.argv[1:], "40")[:3]
     os.environ["KAHUNA_PROGRAM"] = os.path.abspath(program)
+    os.environ["OLD_SIMULATOR"] = str(HERE / "old_simulator")
     libraries = pathlib.Path(cache).resolve()
     with tempfile.TemporaryDirectory(prefix="kahuna-application-") as place, contextlib.chdir(place):
         try:

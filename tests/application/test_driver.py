@@ -262,3 +262,9 @@ def test_a_write_leaves_a_silent_node_by_the_election(sim: Simulation) -> None:
     process = sim.spawn(work)
     sim.run()
     assert process.ok
+
+
+def test_a_program_from_before_0_5_0_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("KAHUNA_PROGRAM", os.environ["OLD_SIMULATOR"])
+    with pytest.raises(SimulationError, match=r"before 0\.5\.0; upgrade it"):
+        simulate(seeds=1)(lambda sim: None)()

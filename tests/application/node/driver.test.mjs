@@ -92,3 +92,13 @@ test('a write leaves a silent node by the election', async () => {
   };
   await simulate(story, { seeds: 3, faults: false });
 });
+
+test('a program from before 0.5.0 is refused', async (t) => {
+  const program = process.env.KAHUNA_PROGRAM;
+  t.after(() => (process.env.KAHUNA_PROGRAM = program));
+  process.env.KAHUNA_PROGRAM = process.env.OLD_SIMULATOR;
+  await assert.rejects(
+    simulate(() => {}, { seeds: 1 }),
+    { name: 'SimulationError', message: /before 0\.5\.0; upgrade it/ },
+  );
+});

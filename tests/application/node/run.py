@@ -100,6 +100,7 @@ def main() -> None:
         sys.exit(__doc__)
     program, cache, seeds = (*sys.argv[1:], "20")[:3]
     os.environ["KAHUNA_PROGRAM"] = os.path.abspath(program)
+    os.environ["OLD_SIMULATOR"] = str(HERE.parent / "old_simulator")
     skip_without("node")
     try:
         libraries, client = npm_packages(pathlib.Path(cache) / "node", HERE), typescript_client()

@@ -7,6 +7,9 @@ export class SimulationError extends Error {
   override readonly name = 'SimulationError';
 }
 
+/** The program kahuna is too old or too new for this package. */
+export class WrongProgram extends SimulationError {}
+
 const FRAMES_MAX = 100;
 
 /** Says that the calling code does `what`, and where. */

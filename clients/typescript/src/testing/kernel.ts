@@ -4,12 +4,13 @@
 // such as the reading of a file, is done. A crashed machine gets no more events.
 import type { Socket as Link } from 'node:net';
 import { Event, EventReader } from './events';
-import { describe, refusal, SimulationError, toError } from './failures';
+import { describe, refusal, SimulationError, toError, WrongProgram } from './failures';
 import { context, Machine } from './machine';
 import type { Hosts } from './network/hosts';
 import type { Cause } from './outages';
 
 const PROTOCOL = 1;
+const REVISION_MIN = 1;
 const TASKS_MAX = 100; // of one turn, so that a loop of them lets time pass
 const SPINS_MAX = 200; // a longer wait for real work sleeps 1 ms between its checks
 const REAL_WORK_MS_MAX = 60_000;
@@ -21,8 +22,6 @@ export class Kernel {
   nowNs = 0;
   failure?: Error;
   turn?: Machine;
-  /** Of the protocol. Earlier programs lack some commands. */
-  revision = 0;
   cause?: Cause;
   /** Whether an error only ends a process. */
   isTolerated: (error: unknown) => boolean = () => false;
@@ -95,9 +94,12 @@ export class Kernel {
 
   private begin({ numbers, payload }: Event): void {
     if (numbers[1] !== PROTOCOL)
-      throw new SimulationError('the program kahuna is newer than this package; upgrade it');
+      throw new WrongProgram('the program kahuna is newer than this package; upgrade it');
+    if (numbers[0]! < REVISION_MIN)
+      throw new WrongProgram(
+        'the program kahuna is from before 0.5.0; upgrade it, or use the client of that release',
+      );
     [this.seed = '', ...this.nodes] = payload.toString().split(' ');
-    this.revision = numbers[0] ?? 0;
     this.addMachine(0, 'test', 0);
   }
 

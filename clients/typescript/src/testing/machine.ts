@@ -110,10 +110,9 @@ export class Machine {
         const sender = context.getStore() ?? this;
         const shownUnder = sender === this || !sender.isAlive ? 0 : sender.number + 1;
         if (!this.sockets.has(id)) return;
-        const hasLine = line !== '' && this.kernel.revision > 0;
-        if (hasLine) this.command('at', 0, 0, line);
+        if (line) this.command('at', 0, 0, line);
         this.command('send', id, shownUnder, data);
-        if (hasLine) this.command('at');
+        if (line) this.command('at');
       },
       end: () => void (this.sockets.has(id) && this.command('shutdown', id)),
       destroy: () => void (this.sockets.delete(id) && this.command('close', id)),

@@ -6,7 +6,7 @@ import { createServer, Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { SimulationError, toError } from './failures';
+import { SimulationError, toError, WrongProgram } from './failures';
 
 export interface Outcome {
   status: number | null;
@@ -42,7 +42,9 @@ export async function drive(
     if (isDaemon)
       server.on('connection', () => [simulator, ...outputs].forEach((each) => each.unref()));
     const [status] = await once(simulator, 'close');
-    return { status, text: lines.join('\n').trim(), failure: await run };
+    const failure = await run;
+    if (failure instanceof WrongProgram) throw failure;
+    return { status, text: lines.join('\n').trim(), failure };
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     throw new SimulationError(

@@ -29,7 +29,7 @@ from ._origins import is_library
 from ._outages import Exchanges, is_outage
 
 __tracebackhide__ = True
-PROTOCOL = 1
+PROTOCOL, REVISION_MIN = 1, 1
 _SECONDS_MAX = 1e6
 _SPINS_MAX = 100  # polls without a wait, after which a millisecond passes
 # These stay real when the substitutes are installed.
@@ -201,7 +201,7 @@ class Kernel:
         self.options, self.hosts = options, options.hosts
         self._events = open(link, "rb")  # noqa: SIM115
         self._commands = open(link, "wb", closefd=False)  # noqa: SIM115
-        self.now_ns = self.turns = self.seed = self.last_id = self._lives = self._revision = 0
+        self.now_ns = self.turns = self.seed = self.last_id = self._lives = 0
         self.epoch_ns = 0  # the test's wall clock at the true time 0
         self.nodes: list[str] = []
         self.is_over = self.has_had_crash = False
@@ -224,17 +224,9 @@ class Kernel:
         self.epoch_ns = self.machine.wall_ns - self.now_ns
         return self._main
 
-    @property
-    def has_application_steps(self) -> bool:
-        """Whether the program has the commands of the protocol's revision 1."""
-        if not self._revision:
-            self.warn("this program kahuna has no faults for SQL and HTTP; upgrade it")
-        return self._revision > 0
-
     def locate(self, machine: Machine, place: str) -> None:
         """The machine's next calls come from this line."""
-        if self._revision:
-            machine.command("at", 0, 0, place)
+        machine.command("at", 0, 0, place)
 
     def new_id(self) -> int:
         """For a socket, a call, a thread or a wait."""
@@ -395,8 +387,13 @@ class Kernel:
         if verb == "begin":
             if id != PROTOCOL:
                 raise SimulationError("the program kahuna is newer than this package; upgrade it")
+            if number < REVISION_MIN:
+                raise SimulationError(
+                    "the program kahuna is from before 0.5.0; "
+                    "upgrade it, or use the client of that release"
+                )
             seed, *self.nodes = payload.decode().split()
-            self.seed, self._revision = int(seed), number
+            self.seed = int(seed)
             return
         machine = self.machines[number]
         if machine is not self.machine:

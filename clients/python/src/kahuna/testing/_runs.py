@@ -24,7 +24,7 @@ from typing import IO, Any, NoReturn
 
 from . import _coverage, _substitutes
 from ._exceptions import PackedError
-from ._failures import describe, place_of_error
+from ._failures import SimulationError, describe, place_of_error
 from ._kernel import Kernel, Options, local
 from ._origins import is_library, read_installations
 from ._simulation import Simulation
@@ -126,7 +126,10 @@ class _Run:
         self._connections = guard.EarlierConnections(keep=link.fileno())
         guard.forbid_native_connections(file.fileno())
         link.setblocking(True)
-        self._kernel = Kernel(link.detach(), plan.options)
+        try:
+            self._kernel = Kernel(link.detach(), plan.options)
+        except SimulationError as error:  # the program is too old or too new
+            self._send(Report(fatal=str(error)))
         self._report = Report(self._kernel.seed)
         self._turns = self._stalls = 0
         self._printed: dict[str, io.StringIO] = {}
@@ -198,6 +201,9 @@ class _Run:
         report.created_files = kernel.created_files
         report.coverage = _coverage.collect()
         report.printed = {name: text.getvalue() for name, text in self._printed.items()}
+        self._send(report)
+
+    def _send(self, report: Report) -> NoReturn:
         self._file.write(pickle.dumps(report))
         self._file.flush()
         _exit(0)

@@ -79,7 +79,7 @@ class Listener(Endpoint):
         kernel, machine = thread.kernel, thread.machine
         if self._input.has_ended or not self.host.is_alive:
             raise OSError(errno.ECONNREFUSED, os.strerror(errno.ECONNREFUSED))
-        if self.host is machine or not kernel.has_application_steps:
+        if self.host is machine:
             client, server = LocalEndpoint.pair(own, peer)
             self.enqueue(server)
             machine.on_death[id(client)] = client.close

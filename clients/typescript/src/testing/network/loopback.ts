@@ -115,8 +115,7 @@ export function connectToServer(
 ): Transport {
   const listener = find(client, address);
   if (!listener) return refuseConnection(client, address, events);
-  if (listener.machine === client || client.kernel.revision === 0)
-    return connectDirectly(client, listener, address, events);
+  if (listener.machine === client) return connectDirectly(client, listener, address, events);
   const handle = handlerOf(client, listener);
   let accepted: SocketEvents | undefined;
   let isEstablished = false;

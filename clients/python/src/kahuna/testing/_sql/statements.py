@@ -45,8 +45,7 @@ def _step(thread: Thread, verb: str, call: Callable[[], str], effect: int) -> It
     kernel, machine, caller = thread.kernel, thread.machine, current_caller()
     machine.exchanges.begin(caller, b"", kernel.now_ns).on_other_data()
     result: list[str] = []
-    is_unseen = thread.number == 0 or thread.imports or machine.hidden_calls is not None
-    if is_unseen or not kernel.has_application_steps:
+    if thread.number == 0 or thread.imports or machine.hidden_calls is not None:
         yield result
         return
     place, number, outcome = machine.place_for(caller), kernel.new_id(), _OK
