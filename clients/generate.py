@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Writes the clients' message types from schemas/*.fbs and runtime/reason.h, and each copy of the version from CMakeLists.txt.
 
-With --check, only compares.
+It also copies the current level from runtime/levels.h. With --check, only compares.
 """
 
 import re
@@ -30,6 +30,7 @@ VERSION_COPIES = {
     "kahuna/client/version.h": 'kVersion = "',
     "package.json": '"version": "',
 }
+LEVEL_COPIES = "clients/python/src/kahuna/_protocol.py", "clients/typescript/src/protocol.ts"
 # A table comes after the tables that it contains. Fields with other tables are left out. A=B renames A to B.
 TABLES = {
     "wire": "Member Hello Request Route Item Response",
@@ -163,6 +164,12 @@ def outputs() -> Iterator[tuple[str, str]]:
         text, copies = re.subn(rf"({before})\d+\.\d+\.\d+", rf"\g<1>{version}", (HERE.parent / path).read_text())
         if not copies:
             sys.exit(f"{path} holds no version")
+        yield path, text
+    [level] = re.findall(r"kCurrentSemanticLevel\{(\d+)", (HERE.parent / "runtime/levels.h").read_text())
+    for path in LEVEL_COPIES:
+        text, copies = re.subn(r"\bLEVEL = \d+", f"LEVEL = {level}", (HERE.parent / path).read_text())
+        if not copies:
+            sys.exit(f"{path} holds no level")
         yield path, text
 
 

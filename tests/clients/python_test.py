@@ -586,10 +586,10 @@ class ClientTest(unittest.TestCase):
             ):
                 self.assertRaises(kahuna.InvalidRequest, client.transaction, body, **options)
 
-    def test_the_number_of_a_reason_counts_before_the_text(self) -> None:
+    def test_only_the_number_of_a_reason_counts(self) -> None:
         text = b"its lease has ended"
         refusals = [Response(error=1, text=text, reason=number) for number in (0, 2, 255)]
-        self.assertEqual(list(map(reason_of, refusals)), ["lease-ended", "sequence-exhausted", None])
+        self.assertEqual(list(map(reason_of, refusals)), [None, "sequence-exhausted", None])
 
     @mock.patch("kahuna._renewal.RENEWAL_S", 600)
     def test_transaction_that_throws_or_only_reads_releases_its_lock(self) -> None:
@@ -664,6 +664,27 @@ class ClientTest(unittest.TestCase):
         kahuna.Client(other, timeout=60).put("roams", "1")
         with frozen(pid):
             self.assertEqual(next(watch).text, "1")
+
+    def test_a_node_from_before_0_5_0_is_refused(self) -> None:
+        with kahuna.Client(WORLD["old"], timeout=60) as client:
+            for call in (
+                lambda: client.put("too-old", ""),
+                lambda: client.transaction(increment("too-old")),
+                lambda: client.watch("too-old"),
+                client.lock("too-old").acquire,
+            ):
+                with self.assertRaisesRegex(kahuna.KahunaError, "before 0.5.0; upgrade the cluster") as caught:
+                    call()
+                self.assertEqual(
+                    (type(caught.exception), caught.exception.reason), (kahuna.KahunaError, "unknown-kind")
+                )
+        with kahuna.Client([WORLD["old"], WORLD["spare"]], timeout=2) as client:
+            self.assertRaisesRegex(kahuna.Unavailable, "before 0.5.0", client.get, "too-old")
+
+    def test_a_newer_node_serves_beside_an_old_one(self) -> None:
+        for count in range(1, 21):  # a client begins at a random endpoint
+            with kahuna.Client([WORLD["old"], next(iter(WORLD["pids"]))], timeout=60) as client:
+                self.assertEqual(client.add("beside-old"), count)
 
     def test_another_cluster_ends_a_watch(self):
         @contextlib.contextmanager

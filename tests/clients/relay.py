@@ -11,7 +11,7 @@ import threading
 
 import kahuna
 from kahuna._protocol import Code, Frame, Kind, make_frame, take_frame
-from kahuna._schema import Request, Response
+from kahuna._schema import Hello, Request, Response
 
 
 def frames(connection):
@@ -66,4 +66,27 @@ class Relay(socketserver.ThreadingTCPServer):
         super().__init__(("127.0.0.1", 0), Line)
         self.node, self.lost, self.stale = ("127.0.0.1", port), set(), None
         self.delays, self.is_unlocked = threading.Lock(), threading.Event()
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+
+class OldHandshake(socketserver.BaseRequestHandler):
+    def handle(self):
+        with contextlib.suppress(OSError):
+            for kind, payload in frames(self.request):
+                if kind == Frame.HELLO:
+                    self.server.levels.add(Hello.decode(payload).level)
+                    answer = Hello(protocol=1, cluster=Hello.decode(payload).cluster or 1, level=11)
+                    self.request.sendall(make_frame(Frame.HELLO, answer.encode()))
+                elif kind == Frame.REQUEST:
+                    self.server.requests += 1
+
+
+class OldNode(socketserver.ThreadingTCPServer):
+    """Answers each handshake as a node of 0.4.0 does. It notes the clients' levels, and counts their requests."""
+
+    daemon_threads = True
+
+    def __init__(self):
+        super().__init__(("127.0.0.1", 0), OldHandshake)
+        self.levels, self.requests = set(), 0
         threading.Thread(target=self.serve_forever, daemon=True).start()

@@ -187,7 +187,7 @@ def secured_node(protocol):
 
 
 def try_client(examples, tests, try_application):
-    from relay import Relay  # it uses the Python client, which the test of Go does not need
+    from relay import OldNode, Relay  # it uses the Python client, which the test of Go does not need
 
     with Cluster(PROGRAM, protocols=["http"]) as cluster, secured_node("native") as secured:
         pids = {node.address(): node.pid for node in cluster.nodes}
@@ -196,17 +196,21 @@ def try_client(examples, tests, try_application):
             printed = run(*command).splitlines()
             assert promised and printed == promised, (command, printed, promised)
         try_application()
-        relay = Relay(cluster.ports()[0])
+        relay, old = Relay(cluster.ports()[0]), OldNode()
         world = {
             "program": PROGRAM,
             "pids": pids,
             "secured": secured,
             "http": cluster.nodes[0].address("http"),
             "lossy": "%s:%d" % relay.server_address,
+            "old": "%s:%d" % old.server_address,
             "spare": address(reserve_port()),
         }
         print(run(*tests, WORLD=json.dumps(world)))
         assert len(relay.lost) >= 10, "the relay has lost too few answers"
+        assert not old.requests, "a node from before 0.5.0 has got a request"
+        [level] = re.findall(r"kCurrentSemanticLevel\{(\d+)", read(ROOT / "runtime/levels.h"))
+        assert old.levels == {int(level)}, old.levels
         assert [node.wait() for node in cluster.nodes if not node.runs()] == [-signal.SIGKILL], (
             "the tests must kill one node"
         )

@@ -765,6 +765,27 @@ await test('results are written as JSON without loss', async () => {
   same(json(await sequence.reserve(2)), { first: `${start}`, last: `${start + 1n}` });
 });
 
+await test('a node from before 0.5.0 is refused', async () => {
+  const client = connect({ endpoints: world.old });
+  const message = /before 0\.5\.0; upgrade the cluster/;
+  const refusal = { constructor: kahuna.KahunaError, reason: 'unknown-kind', message };
+  await rejects(client.put('too-old', ''), refusal);
+  await rejects(client.transaction(increment('too-old')), refusal);
+  await rejects(client.watch('too-old'), refusal);
+  await rejects(client.lock('too-old'), refusal);
+  const waiting = connect({ endpoints: [world.old, world.spare], timeoutMs: 2000 });
+  await rejects(waiting.get('too-old'), { constructor: kahuna.Unavailable, message });
+});
+
+await test('a newer node serves beside an old one', async () => {
+  // A client begins at a random endpoint.
+  for (const count of upTo(20)) {
+    const client = connect({ endpoints: [world.old, Object.keys(world.pids)[0]] });
+    same(Number(await client.add('beside-old')), count);
+    await client.close();
+  }
+});
+
 await test('another cluster ends a watch', async () => {
   async function withNewCluster(body) {
     const words = ['server', '--listen', world.spare, '--partitions', '1', '--data'];

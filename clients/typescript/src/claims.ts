@@ -37,11 +37,9 @@ export class Claims {
   areLong: boolean;
   /** The leaders may keep the keys of a large attempt. */
   isReserved = false;
-  /** By idOf(), as are `wanted` and `renewed`. */
+  /** By idOf(), as is `wanted`. */
   readonly held = new Set<string>();
   readonly wanted = new Map<string, LockedSpan>();
-  /** A node before 0.5.0 takes a renewal for a claim, which needs a release too. */
-  private readonly renewed = new Map<string, LockedSpan>();
   private bytes = 0;
   private retries = 0;
   private closed = false;
@@ -84,7 +82,7 @@ export class Claims {
 
   /**
    * Waits for the wanted locks, and returns the snapshot of the next attempt. If it cannot request
-   * them, as on an older cluster, it pauses and returns undefined. Throws Conflict at the timeout.
+   * them, it pauses and returns undefined. Throws Conflict at the timeout.
    */
   async awaitTurn(): Promise<bigint | undefined> {
     while (this.wanted.size > 0) {
@@ -112,24 +110,18 @@ export class Claims {
   }
 
   /** Renews explicit locks too. False: no later renewal can succeed. */
-  async renew(locks: LockedSpan[]): Promise<boolean> {
-    for (const lock of locks) this.renewed.set(idOf(lock.from, lock.to), lock);
+  renew(locks: LockedSpan[]): Promise<boolean> {
     const claims = locks.map((lock) => ({ ...lock, held: false }));
     const how = { timeoutMs: REQUEST_MS_MIN, signal: undefined };
-    const mayGoOn = await this.sender.call(this.request({ renews: true }, claims), how).then(
+    return this.sender.call(this.request({ renews: true }, claims), how).then(
       () => true,
       (error) => error instanceof Unavailable,
     );
-    // The renewal may have arrived after the release.
-    if (this.closed) await this.sendRelease(locks);
-    return mayGoOn;
   }
 
   async release(): Promise<void> {
-    const held = [...this.wanted].filter(([id]) => this.held.has(id));
-    const locks = [...new Map([...held, ...this.renewed]).values()];
+    const locks = [...this.wanted].filter(([id]) => this.held.has(id)).map(([, lock]) => lock);
     this.held.clear();
-    this.renewed.clear();
     if (locks.length > 0) await this.sendRelease(locks);
   }
 

@@ -2,7 +2,7 @@
 import type { SecureContext } from 'node:tls';
 import { onAbort } from './aborts';
 import { InvalidRequest } from './errors';
-import { Frame, FrameReader, makeFrame, PROTOCOL } from './protocol';
+import { Frame, FrameReader, makeFrame, NODE_LEVEL_MIN, PROTOCOL } from './protocol';
 import type { Runtime, Socket } from './runtime';
 import { Hello, Request, Response } from './schema';
 import { EMPTY } from './tables';
@@ -36,6 +36,16 @@ export function parseEndpoint(endpoint: string): { host: string; port: number } 
 export class ForeignNode extends Error {
   constructor() {
     super('the node is of another cluster; check the endpoints');
+  }
+}
+
+/** The node's program is below NODE_LEVEL_MIN. */
+export class OldNode extends Error {
+  constructor() {
+    super(
+      'the node runs a release from before 0.5.0; ' +
+        'upgrade the cluster, or use the client of that release',
+    );
   }
 }
 
@@ -154,7 +164,8 @@ export class Connection {
         this.requests.get(response.id)?.(response);
       }
     } catch (error) {
-      this.close(error instanceof ForeignNode ? error : new Error((error as Error).message));
+      const isOwn = error instanceof ForeignNode || error instanceof OldNode;
+      this.close(isOwn ? error : new Error((error as Error).message));
     }
   }
 
@@ -162,6 +173,7 @@ export class Connection {
     if (this.cluster && hello.cluster && hello.cluster !== this.cluster) throw new ForeignNode();
     if (hello.refused.length > 0 || hello.protocol !== PROTOCOL)
       throw new Error(hello.refused.toString() || 'the node needs a newer client');
+    if (hello.level < NODE_LEVEL_MIN) throw new OldNode();
     // Such a node may come to serve any cluster on this connection.
     if (!hello.cluster) throw new Error('the node is still starting, and has no cluster yet');
     this.hello = hello;

@@ -15,7 +15,6 @@ export const GRACE_MS = 1000;
 export class Deadline extends Backoff {
   /** The key of the last one; empty if it is not known. */
   conflict?: Buffer;
-  private readonly began: number;
   private bodyEnded: number;
 
   constructor(
@@ -23,11 +22,7 @@ export class Deadline extends Backoff {
     private readonly callersMs: number | undefined,
   ) {
     super(sender.runtime, callersMs ?? sender.timeoutMs, sender.signal);
-    this.began = this.bodyEnded = sender.runtime.now();
-  }
-
-  get elapsedMs(): number {
-    return this.runtime.now() - this.began;
+    this.bodyEnded = sender.runtime.now();
   }
 
   /** The option of Dispatcher.call(). */

@@ -7,8 +7,8 @@
 //    deadline, and a certain refusal would become an UnknownOutcome.
 import type { SecureContext } from 'node:tls';
 import { AbortOptions, checkSignal, throwIfAborted } from './aborts';
-import { Connection, ForeignNode, NoAnswer, Overtaken } from './connection';
-import { Closed, InvalidRequest, Unavailable, WrongCluster } from './errors';
+import { Connection, ForeignNode, NoAnswer, OldNode, Overtaken } from './connection';
+import { Closed, InvalidRequest, KahunaError, Unavailable, WrongCluster } from './errors';
 import { OUTSIDE_WRITES } from './outside-writes';
 import { Pool } from './pool';
 import {
@@ -27,7 +27,7 @@ import {
   checkRefusal,
   isQueueTimeout,
   queueTimeout,
-  reasonOf,
+  reasonNamed,
   unknownOutcome,
 } from './refusals';
 import { Release, releaseAll } from './resources';
@@ -74,7 +74,7 @@ export interface CallOptions {
 /** A Dispatcher, or its view for one call with a signal. */
 export type Sender = Pick<
   Dispatcher,
-  'runtime' | 'timeoutMs' | 'ephemeral' | 'nodeLevel' | 'call' | 'register'
+  'runtime' | 'timeoutMs' | 'ephemeral' | 'call' | 'register'
 > & { readonly signal?: AbortSignal };
 
 /** Gives the signal to all requests but releases, unless they name their own or `undefined`. */
@@ -87,9 +87,6 @@ export function senderFor(dispatcher: Dispatcher, { signal }: AbortOptions): Sen
     timeoutMs,
     ephemeral,
     signal,
-    get nodeLevel() {
-      return dispatcher.nodeLevel;
-    },
     call: (request, how = {}) => dispatcher.call(request, how.isRelease ? how : { signal, ...how }),
     register: (release) => dispatcher.register(release),
   };
@@ -142,8 +139,6 @@ export async function* attempts(
 
 export class Dispatcher {
   endpoint: string;
-  /** Of the node that has sent the last response. */
-  nodeLevel = 0n;
   private readonly pool: Pool;
   private readonly routes: Routes;
   private readonly client: bigint;
@@ -234,6 +229,7 @@ export class Dispatcher {
     const { totalMs = timeoutMs + waitsMs } = callOptions;
     const reasons = new Map<string, string>(); // for people, by endpoint
     let reason: Reason | undefined; // the last one that a node has named
+    const oldNodes = new Set<string>();
     const isWatch = request.kind === Kind.Watch;
     const first = isWatch
       ? this.watchedMember
@@ -259,6 +255,11 @@ export class Dispatcher {
           reasons.set(endpoint, (error as Error).message);
         this.routes.onFailure(endpoint, this.runtime.now());
         if (error instanceof ForeignNode && isListed) this.checkReplaced(endpoint);
+        if (error instanceof OldNode) {
+          oldNodes.add(endpoint);
+          if (this.endpoints.every((each) => oldNodes.has(each)))
+            throw new KahunaError(`${endpoint}: ${error.message}`, { reason: 'unknown-kind' });
+        }
         if (error instanceof Overtaken) {
           members = [];
           continue;
@@ -280,7 +281,7 @@ export class Dispatcher {
           members.push(endpoint);
           continue;
         }
-        reason = reasonOf(response) ?? reason;
+        reason = reasonNamed(response.reason) ?? reason;
         if (isLate && isWrite && !request.again) break;
         // The next endpoint may be the silent leader whose successor this node has found.
         if (!isRetry && namesLeader(response) && this.runtime.now() - sentAt < allowedMs * 0.75) {
@@ -338,7 +339,6 @@ export class Dispatcher {
       const response = await connection.call(sent, left, signal);
       const isCutOff = CUT_OFF.has(response.error) && !isQueueTimeout(response);
       if (isCutOff && (isRetry || !namesLeader(response))) this.pool.onRefusal(connection);
-      this.nodeLevel = hello.level;
       if (response.route) this.routes.learn(response.route);
       this.observe(response.watermark, response.at);
       for (const each of [response, ...response.items]) this.observe(each.stamp, each.version);

@@ -1,9 +1,10 @@
 // The numbers and the frame of the native protocol.
 
 export const PROTOCOL = 1;
-export const LEVEL = 4n;
-/** A node of this level renews locks, and writes leases in a commit. */
-export const LEVEL_OF_0_5 = 12n;
+/** Written by clients/generate.py. */
+export const LEVEL = 13n;
+/** That of 0.5.0. A node below it would ignore fields, such as a commit's leases. */
+export const NODE_LEVEL_MIN = 12n;
 /** As `at` of a read: the node picks a new timestamp. */
 export const FRESH = 2n ** 64n - 2n;
 export const LATEST = 2n ** 64n - 1n;

@@ -16,27 +16,15 @@ export function reasonNamed(number: number): Reason | undefined {
   return (REASONS as Record<number, Reason>)[number];
 }
 
-export function reasonOf({ reason, error, text }: Response): Reason | undefined {
-  return reason ? reasonNamed(reason) : reasonOfOlderNode(error, text.toString());
-}
-
-/** A node before 0.5.0 sends only a text. No other function decides by such a text. */
-function reasonOfOlderNode(code: Code, text: string): Reason | undefined {
-  if (AFTER_A_WAIT.has(code) && /timed out in a queue|holds the lock on/.test(text))
-    return 'queue-timeout';
-  if (code === Code.Overloaded && text.startsWith('this node has no memory')) return 'no-memory';
-  if (code === Code.TooLarge && text.includes("of this node's memory")) return 'never-fits';
-  return text.startsWith('its lease has ended') ? 'lease-ended' : undefined;
-}
-
 export function isQueueTimeout(refusal: Response): boolean {
-  return AFTER_A_WAIT.has(refusal.error) && reasonOf(refusal) === 'queue-timeout';
+  return AFTER_A_WAIT.has(refusal.error) && reasonNamed(refusal.reason) === 'queue-timeout';
 }
 
 /** Prepares `request` for another attempt, or throws the refusal if it is final. */
 export function checkRefusal(request: PartialRequest, refusal: Response): void {
   const code = refusal.error;
-  const [text, cause] = [refusal.text.toString() || `error ${code}`, { reason: reasonOf(refusal) }];
+  const text = refusal.text.toString() || `error ${code}`;
+  const cause = { reason: reasonNamed(refusal.reason) };
   // A newer code may mean anything.
   if (code === Code.Unknown || code > Code.Denied) request.again = !READS.has(request.kind);
   if (code === Code.Invalid || code === Code.TooLarge) throw new InvalidRequest(text, cause);

@@ -7,11 +7,8 @@ import { Claims, fitting, LockedSpan } from './claims';
 import type { Deadline } from './deadline';
 import type { Sender } from './dispatcher';
 import { OUTSIDE_WRITES } from './outside-writes';
-import { LEVEL_OF_0_5 } from './protocol';
 
 const RENEWAL_MS = 100;
-/** Before 0.5.0; the transaction's age is added. */
-const [OLD_CLAIM_MS_MIN, OLD_CLAIM_MS_MAX] = [250, 1000];
 
 export class Renewal {
   private claimed: LockedSpan[] = [];
@@ -31,27 +28,18 @@ export class Renewal {
   /** Starts `body`, and renews the claims that the attempt began with. */
   withClaims<T>(body: () => T): T {
     this.claimed = [...this.claims.wanted.values()];
-    this.schedule(this.intervalMs());
+    this.schedule(RENEWAL_MS);
     return OUTSIDE_WRITES.run(this.outsideWrites, body);
   }
 
   add(lock: LockedSpan): void {
     this.explicit.push(lock);
-    if (!this.cancelTimer) this.schedule(this.intervalMs());
+    if (!this.cancelTimer) this.schedule(RENEWAL_MS);
   }
 
   stop(): void {
     this.hasEnded = true;
     this.cancelTimer?.();
-  }
-
-  /**
-   * A node before 0.5.0 releases the claims and takes them again, so an older waiter gets them.
-   * There the renewal waits until they are about to expire.
-   */
-  private intervalMs(): number {
-    if (this.sender.nodeLevel >= LEVEL_OF_0_5) return RENEWAL_MS;
-    return 0.8 * Math.min(OLD_CLAIM_MS_MIN + this.deadline.elapsedMs, OLD_CLAIM_MS_MAX);
   }
 
   private schedule(ms: number): void {
@@ -65,8 +53,8 @@ export class Renewal {
     const [oldest] = this.outsideWrites;
     const isBlocked = oldest && sender.runtime.now() - oldest.began >= RENEWAL_MS;
     const locks = isBlocked ? this.explicit : [...this.explicit, ...this.claimed];
-    if (locks.length === 0) return this.schedule(this.intervalMs());
-    const due = sender.runtime.now() + this.intervalMs();
+    if (locks.length === 0) return this.schedule(RENEWAL_MS);
+    const due = sender.runtime.now() + RENEWAL_MS;
     const part = fitting([...locks.slice(this.first), ...locks.slice(0, this.first)]);
     this.first = (this.first + part.length) % locks.length;
     if (await this.claims.renew(part)) this.schedule(Math.max(0, due - sender.runtime.now()));

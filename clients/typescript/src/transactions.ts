@@ -16,7 +16,7 @@ import type { Lease } from './leases';
 import { Bounds, boundsOf, entryOf, PAGE_KEYS } from './listings';
 import { lockKey, showLock } from './locks';
 import { idOf, positionIn, positionOf, SLASH } from './positions';
-import { FRESH, Keeps, Kind, LATEST, LEVEL_OF_0_5, Outcome, Queued } from './protocol';
+import { FRESH, Keeps, Kind, LATEST, Outcome, Queued } from './protocol';
 import { Renewal } from './renewal';
 import * as schema from './schema';
 import { EMPTY } from './tables';
@@ -639,14 +639,7 @@ export class Transaction {
     // A timestamp orders it after all transactions that have ended.
     if (!this.#at && this.#reads.size === 0 && !this.#sender.ephemeral)
       this.#claims.setAge((await this.#call({ kind: Kind.Timestamp })).version);
-    if (
-      (await this.#writes.attachLeases(this.#call, this.#sender.signal)) &&
-      this.#sender.nodeLevel < LEVEL_OF_0_5
-    )
-      throw new InvalidRequest(
-        'a lease in a transaction needs nodes of 0.5.0; upgrade them, or use a plain put',
-        { reason: 'unknown-kind' },
-      );
+    await this.#writes.attachLeases(this.#call, this.#sender.signal);
     return this.#send(commit);
   }
 

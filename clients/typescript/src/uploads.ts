@@ -2,7 +2,7 @@
 import { throwIfAborted } from './aborts';
 import { Deadline, GRACE_MS } from './deadline';
 import type { Sender } from './dispatcher';
-import { InvalidRequest, KahunaError, Unavailable, UnknownOutcome } from './errors';
+import { InvalidRequest, Unavailable, UnknownOutcome } from './errors';
 import { Kind, Outcome } from './protocol';
 import { randomBytes } from './runtime';
 import { Response, Transaction, TxnRead, Write } from './schema';
@@ -54,17 +54,10 @@ export class Commit {
     header: Partial<Transaction>,
   ): Promise<Response> {
     deadline.extend(this.extraMs);
-    let content: Partial<Transaction> = { reads: this.reads, writes: this.writes };
-    try {
-      if (this.isLarge && !sender.ephemeral)
-        content = { upload: await this.upload(sender, deadline, key) };
-    } catch (error) {
-      // A cluster below level 11 may take it whole, and names its limit otherwise.
-      if (!(error instanceof KahunaError)) throw error;
-      const { constructor, reason } = error;
-      const isRefused = constructor === KahunaError || constructor === InvalidRequest;
-      if (!isRefused || this.bytes > 3 * ENTRY_BYTES_MAX || reason === 'never-fits') throw error;
-    }
+    const content =
+      this.isLarge && !sender.ephemeral
+        ? { upload: await this.upload(sender, deadline, key) }
+        : { reads: this.reads, writes: this.writes };
     const body = Transaction.encode({ ...content, ...header });
     const how = { waitsMs: this.extraMs, graceMs: GRACE_MS };
     return deadline.call({ kind: Kind.Commit, key, body }, how).catch((error) => {

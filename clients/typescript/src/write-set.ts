@@ -69,10 +69,10 @@ export class WriteSet extends Map<string, Write> {
   }
 
   /**
-   * Returns whether a write has a lease. Throws LeaseLost.
+   * Throws LeaseLost.
    * A lease that ends after this makes the commit a conflict, so the next attempt throws it.
    */
-  async attachLeases(call: Call, signal?: AbortSignal): Promise<boolean> {
+  async attachLeases(call: Call, signal?: AbortSignal): Promise<void> {
     const leased = [...this.values()].filter(({ lease }) => lease);
     if (leased.length > LEASED_KEYS_MAX)
       throw tooLarge('writes', `${LEASED_KEYS_MAX} keys with a lease`);
@@ -86,6 +86,5 @@ export class WriteSet extends Map<string, Write> {
       [write.place, write.attached] = [place, stamp];
     };
     await Promise.all(leased.map(prove));
-    return leased.length > 0;
   }
 }

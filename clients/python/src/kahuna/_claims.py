@@ -42,12 +42,10 @@ class Claims:
         self.is_reserved = False  # the leaders may keep the keys of a large attempt
         self.is_closed = False  # the transaction has ended
         self._dispatcher, self._deadline = dispatcher, deadline
-        # A node before 0.5.0 takes a renewal for a claim, which needs a release too.
-        self._renewed: dict[Range, bool] = {}
 
     @property
     def needs_release(self) -> bool:
-        return bool(self.held or self._renewed or self.is_reserved)
+        return bool(self.held or self.is_reserved)
 
     def set_age(self, now: int) -> None:
         """Many transactions begin at one moment, but their ages must differ."""
@@ -72,7 +70,7 @@ class Claims:
             await self.release()
 
     async def take(self) -> Response | None:
-        """Waits for the wanted locks. None: the request has failed, as on an older cluster."""
+        """Waits for the wanted locks. None: the request has failed."""
         if self._dispatcher.is_saturated():  # the request may wait behind waiters for these locks
             await self.release()
         claims = (Claim(*each, mode, each in self.held) for each, mode in self.wanted.items())
@@ -94,20 +92,16 @@ class Claims:
 
     async def renew(self, locks: Mapping[Range, bool]) -> bool:
         """Renews explicit locks too. False: no later renewal can succeed."""
-        self._renewed.update(locks)
         claims = (Claim(*each, mode) for each, mode in locks.items())
-        request, may_go_on = self._request(_schema.Claims(renews=True), claims), True
+        request = self._request(_schema.Claims(renews=True), claims)
         try:
             await self._dispatcher.call(request, REQUEST_S_MIN, is_urgent=True)
         except KahunaError as error:
-            may_go_on = isinstance(error, Unavailable)
-        if self.is_closed:  # the renewal may have arrived after the release
-            await self._send_release(locks)
-        return may_go_on
+            return isinstance(error, Unavailable)
+        return True
 
     async def release(self) -> None:
-        renewed, self._renewed = self._renewed, {}
-        locks = {each: self.wanted[each] for each in sorted(self.held)} | renewed.copy()
+        locks = {each: self.wanted[each] for each in sorted(self.held)}
         self.held.clear()
         if locks:
             await self._send_release(locks)
@@ -125,7 +119,7 @@ class Claims:
 
     async def _free(self, timeout: float) -> None:
         """The transaction's thread may change `held` meanwhile, so it releases all wanted locks."""
-        if locks := self.wanted.copy() | self._renewed.copy():
+        if locks := self.wanted.copy():
             await self._send_release(locks)
         await self._end_reservation()
 

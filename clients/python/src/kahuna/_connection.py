@@ -14,7 +14,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from ._endpoints import parse_endpoint
-from ._protocol import PROTOCOL, Frame, make_frame, take_frame
+from ._protocol import NODE_LEVEL_MIN, PROTOCOL, Frame, make_frame, take_frame
 from ._runtime import Runtime, Socket, Waker
 from ._schema import Hello, Request, Response
 from ._values import to_text
@@ -44,6 +44,16 @@ class ForeignNode(ConnectionError):
 
     def __str__(self) -> str:
         return "the node is of another cluster; check the endpoints"
+
+
+class OldNode(ConnectionError):
+    """The node's program is below NODE_LEVEL_MIN."""
+
+    def __str__(self) -> str:
+        return (
+            "the node runs a release from before 0.5.0; "
+            "upgrade the cluster, or use the client of that release"
+        )
 
 
 class Overtaken(TimeoutError):
@@ -185,6 +195,8 @@ class Connection:
             raise ForeignNode
         if answer.refused or answer.protocol != PROTOCOL:
             raise ConnectionError(to_text(answer.refused) or "the node needs a newer client")
+        if answer.level < NODE_LEVEL_MIN:
+            raise OldNode
         if not answer.cluster:  # it may come to serve any cluster on this connection
             raise ConnectionError("the node is still starting, and has no cluster yet")
         return answer

@@ -21,11 +21,7 @@ class Deadline(Attempts):
         self._timeout = dispatcher.timeout if timeout is None else timeout
         super().__init__(dispatcher.runtime, self._timeout)
         self.conflict: bytes | None = None  # the key of the last one; empty if it is not known
-        self._body_ended = self._began = dispatcher.runtime.now()
-
-    @property
-    def elapsed(self) -> float:
-        return self._runtime.now() - self._began
+        self._body_ended = dispatcher.runtime.now()
 
     def until(self, grace: float = 0) -> float | None:
         """The argument of Dispatcher.call()."""

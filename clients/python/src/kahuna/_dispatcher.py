@@ -14,7 +14,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial
 
-from ._connection import FAILURES, Connection, ForeignNode, Overtaken, Wait
+from ._connection import FAILURES, Connection, ForeignNode, OldNode, Overtaken, Wait
 from ._errors import (
     AccessDenied,
     Closed,
@@ -92,7 +92,6 @@ class Dispatcher:
     ) -> None:
         self.runtime, self.timeout, self.ephemeral = runtime, timeout, ephemeral
         self.endpoint = runtime.random.choice(endpoints)
-        self.node_level = 0  # of the node that has sent the last response
         self._routes = Routes(endpoints, ephemeral)
         self._endpoints, self._tls, self._credentials = endpoints, tls, credentials
         self._closed = self._is_disconnected = False  # between the two, only releases are sent
@@ -205,6 +204,7 @@ class Dispatcher:
     ) -> Response:
         reasons: dict[str, str] = {}  # for people, by endpoint
         cause: str | None = None  # the last one that a node has named
+        old_nodes: set[str] = set()
         is_watch, member = request.kind == Kind.WATCH, self._watched_member
         members = [member] if is_watch and member else []
         with self._mutex:
@@ -232,6 +232,10 @@ class Dispatcher:
                     continue
                 if isinstance(error, ForeignNode) and endpoint in self._endpoints:
                     self._check_replaced(endpoint)
+                if isinstance(error, OldNode):
+                    old_nodes.add(endpoint)
+                    if old_nodes.issuperset(self._endpoints):
+                        raise KahunaError(f"{endpoint}: {error}", reason="unknown-kind") from None
             else:
                 self._replaced_since = None
                 if not response.error:
@@ -338,7 +342,6 @@ class Dispatcher:
             self._watermark = max(self._watermark, response.watermark, response.stamp, *stamps)
             # A listing of ephemeral keys names LATEST, which is no time.
             self._version = max(self._version, *(each for each in versions if each != LATEST), 0)
-            self.node_level = connection.hello.level if connection.hello else 0
             if response.route:
                 self._routes.learn(response.route)
         return response

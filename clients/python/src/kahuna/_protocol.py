@@ -6,8 +6,8 @@ from enum import IntEnum
 from ._crc32c import crc32c
 
 PROTOCOL = 1
-LEVEL = 4
-LEVEL_OF_0_5 = 12  # a node of this level renews locks, and writes leases in a commit
+LEVEL = 13  # written by clients/generate.py
+NODE_LEVEL_MIN = 12  # that of 0.5.0; a node below it would ignore fields, such as a commit's leases
 CLOSED_TIMESTAMP = 2  # as a request's limit: no later write gets a version below the timestamp
 FRESH = 2**64 - 2  # as `at` of a read: the node picks a new timestamp
 LATEST = 2**64 - 1

@@ -17,20 +17,7 @@ _TRANSIENT = {code for code in Code if code not in _ERRORS}
 
 
 def reason_of(response: Response) -> str | None:
-    if response.reason:
-        return REASONS.get(response.reason)
-    return _reason_of_older_node(response.error, response.text)
-
-
-def _reason_of_older_node(code: int, text: bytes) -> str | None:
-    """A node before 0.5.0 sends only a text. No other function decides by such a text."""
-    if code in AFTER_A_WAIT and (b"timed out in a queue" in text or b"holds the lock on" in text):
-        return QUEUE_TIMEOUT
-    if code == Code.OVERLOADED and text.startswith(b"this node has no memory"):
-        return "no-memory"
-    if code == Code.TOO_LARGE and b"of this node's memory" in text:
-        return "never-fits"
-    return "lease-ended" if text.startswith(b"its lease has ended") else None
+    return REASONS.get(response.reason)
 
 
 def check_refusal(request: Request, refusal: Response) -> None:

@@ -12,11 +12,9 @@ from contextlib import suppress
 from ._claims import Claims, Range, fitting
 from ._deadline import Deadline
 from ._dispatcher import Dispatcher
-from ._protocol import LEVEL_OF_0_5
 from ._runtime import Signal
 
 RENEWAL_S = 0.1
-OLD_CLAIM_S_MIN, OLD_CLAIM_S_MAX = 0.25, 1.0  # before 0.5.0; the transaction's age is added
 
 
 class Renewal:
@@ -49,21 +47,13 @@ class Renewal:
         if self._stopped:
             self._stopped.set()
 
-    def _interval(self) -> float:
-        """A node before 0.5.0 releases the claims and takes them again, so an older waiter gets
-        them. There the renewal waits until they are about to expire.
-        """
-        if self._dispatcher.node_level >= LEVEL_OF_0_5:
-            return RENEWAL_S
-        return 0.8 * min(OLD_CLAIM_S_MIN + self._deadline.elapsed, OLD_CLAIM_S_MAX)
-
     async def _run(self, stopped: Signal) -> None:
         runtime, first = self._dispatcher.runtime, 0
-        due = runtime.now() + self._interval()
+        due = runtime.now() + RENEWAL_S
         while not await runtime.wait(stopped, max(0, due - runtime.now())):
             if runtime.now() >= self._deadline.end:
                 return
-            due = runtime.now() + self._interval()
+            due = runtime.now() + RENEWAL_S
             oldest = min((self.outside_writes or []).copy(), default=runtime.now())
             locks = self._explicit + (self._claimed if runtime.now() - oldest < RENEWAL_S else [])
             if not locks:

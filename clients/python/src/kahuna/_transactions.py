@@ -23,7 +23,7 @@ from ._leases import HasId
 from ._listings import PAGE_KEYS, entry_of
 from ._locks import PREFIX, show_lock
 from ._positions import position_in, position_of
-from ._protocol import FRESH, LATEST, LEVEL_OF_0_5, Keeps, Kind, Outcome, Queued
+from ._protocol import FRESH, LATEST, Keeps, Kind, Outcome, Queued
 from ._renewal import Renewal
 from ._runtime import Signal
 from ._schema import Request, Response, TxnRead
@@ -519,12 +519,7 @@ class Transaction:
         if self._at == FRESH and not self._reads and not self._dispatcher.ephemeral:
             # A timestamp orders it after all transactions that have ended.
             await self._call(Request(kind=Kind.TIMESTAMP))
-        has_leases = await self._writes.attach_leases(self._call)
-        if has_leases and self._dispatcher.node_level < LEVEL_OF_0_5:
-            raise InvalidRequest(
-                "a lease in a transaction needs nodes of 0.5.0; upgrade them, or use a plain put",
-                reason="unknown-kind",
-            )
+        await self._writes.attach_leases(self._call)
         if self._reads:
             self._date_writes()
         return await self._send(commit)

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from ._deadline import GRACE_S, Deadline
 from ._dispatcher import Dispatcher
-from ._errors import InvalidRequest, KahunaError, Unavailable, UnknownOutcome
+from ._errors import InvalidRequest, Unavailable, UnknownOutcome
 from ._protocol import Kind, Outcome
 from ._schema import Request, Response, Transaction, TxnRead, Write
 
@@ -55,14 +55,7 @@ class Commit:
         deadline.extend(self.extra_s)
         body = replace(header, reads=self._reads, writes=self._writes)
         if self.is_large and not dispatcher.ephemeral:
-            try:
-                body = replace(header, upload=await self._upload(dispatcher, deadline, anchor))
-            except KahunaError as error:
-                # A cluster below level 11 may take it whole, and names its limit otherwise.
-                is_refused = type(error) in (KahunaError, InvalidRequest)
-                is_too_large = self._bytes > 3 * ENTRY_BYTES_MAX or error.reason == "never-fits"
-                if not is_refused or is_too_large:
-                    raise
+            body = replace(header, upload=await self._upload(dispatcher, deadline, anchor))
         request = Request(kind=Kind.COMMIT, key=anchor, body=body.encode())
         try:
             return await deadline.call(

@@ -55,8 +55,8 @@ class WriteSet(dict[bytes, Write]):
     def ranges(self) -> Iterator[tuple[bytes, bytes]]:
         return ((position_of(key), b"") for key in self)
 
-    async def attach_leases(self, call: Call) -> bool:
-        """Returns whether a write has a lease. Raises LeaseLost.
+    async def attach_leases(self, call: Call) -> None:
+        """Raises LeaseLost.
 
         A lease that ends after this makes the commit a conflict, so the next attempt raises it.
         """
@@ -66,4 +66,3 @@ class WriteSet(dict[bytes, Write]):
         for write in leased:
             proof = await attach(call, b"%016x" % write.lease, write.key)
             write.place, write.attached = proof.place, proof.stamp
-        return bool(leased)
