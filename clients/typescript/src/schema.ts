@@ -121,8 +121,6 @@ export const Request = new Table<Request>([
 export interface Route {
   partition: bigint;
   generation: bigint;
-  hashFirst: bigint;
-  hashLast: bigint;
   leader: bigint;
   address: Buffer;
   start: Buffer;
@@ -131,8 +129,6 @@ export interface Route {
 export const Route = new Table<Route>([
   ['partition', 0, 'Q', 0n],
   ['generation', 1, 'Q', 0n],
-  ['hashFirst', 2, 'Q', 0n],
-  ['hashLast', 3, 'Q', 0n],
   ['leader', 4, 'Q', 0n],
   ['address', 5, 'bytes', EMPTY],
   ['start', 6, 'bytes', EMPTY],

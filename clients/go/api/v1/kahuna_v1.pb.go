@@ -3909,7 +3909,9 @@ type RunResponse struct {
 	// One for each step that ran.
 	Results []*StepResult `protobuf:"bytes,2,rep,name=results,proto3" json:"results,omitempty"`
 	Version int64         `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
-	// Only servers up to 0.4.0 set it, in place of the failure result-lost.
+	// Never set: a lost result is the failure result-lost.
+	//
+	// Deprecated: Marked as deprecated in kahuna_v1.proto.
 	ResultsLost   bool  `protobuf:"varint,4,opt,name=results_lost,json=resultsLost,proto3" json:"results_lost,omitempty"`
 	Watermark     int64 `protobuf:"varint,15,opt,name=watermark,proto3" json:"watermark,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3967,6 +3969,7 @@ func (x *RunResponse) GetVersion() int64 {
 	return 0
 }
 
+// Deprecated: Marked as deprecated in kahuna_v1.proto.
 func (x *RunResponse) GetResultsLost() bool {
 	if x != nil {
 		return x.ResultsLost
@@ -4899,7 +4902,9 @@ type ScriptResponse struct {
 	Values []*ScriptValue `protobuf:"bytes,1,rep,name=values,proto3" json:"values,omitempty"`
 	// False: the last command did not find its key, or its condition did not hold.
 	Succeeded bool `protobuf:"varint,2,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
-	// Only servers up to 0.4.0 set it, in place of the failure result-lost.
+	// Never set: a lost result is the failure result-lost.
+	//
+	// Deprecated: Marked as deprecated in kahuna_v1.proto.
 	ValuesLost bool `protobuf:"varint,3,opt,name=values_lost,json=valuesLost,proto3" json:"values_lost,omitempty"`
 	// About the script's text, for its author.
 	Warning       *string `protobuf:"bytes,4,opt,name=warning,proto3,oneof" json:"warning,omitempty"`
@@ -4952,6 +4957,7 @@ func (x *ScriptResponse) GetSucceeded() bool {
 	return false
 }
 
+// Deprecated: Marked as deprecated in kahuna_v1.proto.
 func (x *ScriptResponse) GetValuesLost() bool {
 	if x != nil {
 		return x.ValuesLost
@@ -5517,12 +5523,12 @@ const file_kahuna_v1_proto_rawDesc = "" +
 	"\totherwise\x18\x03 \x03(\v2\x0f.kahuna.v1.StepR\totherwise\x12\x1c\n" +
 	"\tephemeral\x18\x0e \x01(\bR\tephemeral\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x0f \x01(\tR\trequestId\"\xb7\x01\n" +
+	"request_id\x18\x0f \x01(\tR\trequestId\"\xbb\x01\n" +
 	"\vRunResponse\x12\x1c\n" +
 	"\tsucceeded\x18\x01 \x01(\bR\tsucceeded\x12/\n" +
 	"\aresults\x18\x02 \x03(\v2\x15.kahuna.v1.StepResultR\aresults\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x03R\aversion\x12!\n" +
-	"\fresults_lost\x18\x04 \x01(\bR\vresultsLost\x12\x1c\n" +
+	"\aversion\x18\x03 \x01(\x03R\aversion\x12%\n" +
+	"\fresults_lost\x18\x04 \x01(\bB\x02\x18\x01R\vresultsLost\x12\x1c\n" +
 	"\twatermark\x18\x0f \x01(\x03R\twatermark\"Y\n" +
 	"\x05Range\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
@@ -5598,11 +5604,11 @@ const file_kahuna_v1_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\fH\x01R\x05value\x88\x01\x01\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x03R\brevisionB\x06\n" +
 	"\x04_keyB\b\n" +
-	"\x06_value\"\xc8\x01\n" +
+	"\x06_value\"\xcc\x01\n" +
 	"\x0eScriptResponse\x12.\n" +
 	"\x06values\x18\x01 \x03(\v2\x16.kahuna.v1.ScriptValueR\x06values\x12\x1c\n" +
-	"\tsucceeded\x18\x02 \x01(\bR\tsucceeded\x12\x1f\n" +
-	"\vvalues_lost\x18\x03 \x01(\bR\n" +
+	"\tsucceeded\x18\x02 \x01(\bR\tsucceeded\x12#\n" +
+	"\vvalues_lost\x18\x03 \x01(\bB\x02\x18\x01R\n" +
 	"valuesLost\x12\x1d\n" +
 	"\awarning\x18\x04 \x01(\tH\x00R\awarning\x88\x01\x01\x12\x1c\n" +
 	"\twatermark\x18\x0f \x01(\x03R\twatermarkB\n" +

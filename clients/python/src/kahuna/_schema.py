@@ -156,8 +156,6 @@ class Request(Table):
 class Route(Table):
     partition: int = 0
     generation: int = 0
-    hash_first: int = 0
-    hash_last: int = 0
     leader: int = 0
     address: bytes = b""
     start: bytes = b""
@@ -165,8 +163,6 @@ class Route(Table):
     LAYOUT = (
         ("partition", 0, "Q"),
         ("generation", 1, "Q"),
-        ("hash_first", 2, "Q"),
-        ("hash_last", 3, "Q"),
         ("leader", 4, "Q"),
         ("address", 5, "bytes"),
         ("start", 6, "bytes"),
