@@ -2,8 +2,11 @@
 
 import os
 import pathlib
+import sys
 
 from harness import run
+
+SKIPPED = 77  # an exit status
 
 
 def released_program(name: str, scratch: pathlib.Path) -> pathlib.Path | None:
@@ -17,3 +20,12 @@ def released_program(name: str, scratch: pathlib.Path) -> pathlib.Path | None:
         f"KAHUNA_RELEASED is set, but {program}[.zst] is missing"
     )
     return program if program.exists() else None
+
+
+def require_program(name: str, scratch: pathlib.Path) -> pathlib.Path:
+    """Skips the script unless the program runs."""
+    program = released_program(name, scratch)
+    if not program or run("env", program, "version", check=False).returncode != 0:
+        print(f"the released program is missing or does not start here: ./dev released {name} builds it")
+        sys.exit(SKIPPED)
+    return program
