@@ -142,14 +142,14 @@ endforeach()
 kahuna_script_test(security_transitions security/transitions.py ${server} PACKAGES openssl etcd-client
                    COVERS kahuna/access kahuna/node/auth kahuna/gateway/etcd docs/guides/security.md tests/etcd/caller.py)
 
-# The first release serves none of these loads.
-set(upgrade PACKAGES zstd COVERS schemas runtime/levels.h tests/etcd/caller.py)
-kahuna_script_test(released_mixed_ec29909 released/mixed_upgrade.py ${server} ec29909 5 ${upgrade})
-kahuna_script_test(released_mixed_57fcf90 released/mixed_upgrade.py ${server} 57fcf90 8 ${upgrade})
-kahuna_script_test(released_mixed_c04ad0b released/mixed_upgrade.py ${server} c04ad0b 11 ${upgrade})
-kahuna_script_test(released_mixed_961ec42 released/mixed_upgrade.py ${server} 961ec42 12 --go-back ${upgrade})
+set(upgrade COVERS schemas runtime/levels.h tests/etcd/caller.py)
+foreach(commit 7ba4d46 ec29909 57fcf90 c04ad0b 961ec42)
+  kahuna_script_test(released_full_stop_${commit} released/full_stop_test.py ${server} ${commit} PACKAGES zstd iproute2
+                     ${upgrade} kahuna/journal kahuna/partition/format)
+endforeach()
+kahuna_script_test(released_refusals released/refusals_test.py ${server} PACKAGES zstd iproute2 ${upgrade} kahuna/node/peers)
+kahuna_script_test(released_mixed released/mixed_upgrade.py ${server} PACKAGES zstd ${upgrade})
 kahuna_script_test(released_routine released/routine.py ${server} PACKAGES zstd openssl COVERS kahuna/node/auth kahuna/node/peers)
-kahuna_script_test(released_redis released/redis_features.py ${server} PACKAGES zstd redis-server COVERS kahuna/collections kahuna/follow)
 kahuna_script_test(released_loads released/loads_test.py ${server})
 
 set(packages_of_python ${pip})

@@ -1,4 +1,4 @@
-// The new program opens the directories that earlier releases wrote, and finds everything in them.
+// The new program opens the directories that release 0.1.0 wrote, and finds everything in them.
 #include <gtest/gtest.h>
 
 #include <csignal>
@@ -19,7 +19,6 @@ struct Written {
   int64_t revision = 0;
 };
 
-// README.md lists it for people.
 std::map<std::string, Written> contents() {
   std::map<std::string, Written> all = {{"greeting", {"hello, world"}},
                                         {"counter", {"30", 29}},
@@ -35,7 +34,7 @@ std::map<std::string, Written> contents() {
   return all;
 }
 
-class Directories : public ::testing::TestWithParam<std::tuple<std::string, std::string>> {
+class Directories : public ::testing::TestWithParam<std::string> {
  protected:
   // The cluster in the directory has the default ports. No other process has them in a new network
   // namespace.
@@ -55,7 +54,7 @@ class Directories : public ::testing::TestWithParam<std::tuple<std::string, std:
   }
 
   std::unique_ptr<TestNetwork> network_;
-  const Release release_{std::get<0>(GetParam())};
+  const Release release_{"7ba4d46"};
   const TemporaryDirectory place_;
   const std::string log_ = place_.path() + "/log";
   const std::vector<Address> endpoints_ = {
@@ -63,7 +62,7 @@ class Directories : public ::testing::TestWithParam<std::tuple<std::string, std:
 };
 
 TEST_P(Directories, OpenWithAllThatWasWritten) {
-  const std::string data = release_.unpack(std::get<1>(GetParam()));
+  const std::string data = release_.unpack(GetParam());
   Process local({"local", "--data", data}, log_);
   const auto ready = [&] { return read_file(log_).find("Kahuna is ready") != std::string::npos; };
   ASSERT_TRUE(await(local, ready)) << read_file(log_);
@@ -86,22 +85,18 @@ TEST_P(Directories, OpenWithAllThatWasWritten) {
     for (const client::Item& item : page->items) listed.insert(item.key);
     EXPECT_EQ(listed, keys) << bucket;
   }
-  // Revisions go on where they were. Additions work as soon as the cluster's level has risen.
-  Result<client::AddReply> added = caller.add("counter", 1);
-  ASSERT_TRUE(await(local, [&] { return added || (added = caller.add("counter", 1)); }))
-      << added.error().text;
+  // Revisions go on where they were.
+  const Result<client::AddReply> added = caller.add("counter", 1);
+  ASSERT_TRUE(added) << added.error().text;
   EXPECT_EQ(added->value, 31);
   EXPECT_EQ(added->revision, Revision(30));
   local.signal(SIGTERM);
   EXPECT_EQ(local.wait(20_s), 0) << read_file(log_);
 }
 
-INSTANTIATE_TEST_SUITE_P(Releases, Directories,
-                         ::testing::Combine(::testing::ValuesIn(recorded_releases()),
-                                            ::testing::Values(std::string("stopped"), "crashed")),
-                         [](const auto& info) {
-                           return std::get<0>(info.param) + "_" + std::get<1>(info.param);
-                         });
+INSTANTIATE_TEST_SUITE_P(FirstRelease, Directories,
+                         ::testing::Values(std::string("stopped"), "crashed"),
+                         [](const auto& info) { return info.param; });
 
 }  // namespace
 }  // namespace kahuna::testing

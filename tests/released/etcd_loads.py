@@ -48,7 +48,6 @@ def pairs(node: Node, prefix: str) -> dict[str, Message]:
 
 
 class EtcdLoad(Load):
-    level = 5
     outages = (Unavailable, ConnectionError, http.client.IncompleteRead)
 
     def is_refusal(self, outage: Exception) -> bool:

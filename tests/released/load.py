@@ -19,7 +19,6 @@ ACCOUNTS = 6
 class Load(abc.ABC):
     """Has one client thread for each node. Each step has a unique number, its ticket, and is never repeated."""
 
-    level: int  # the lowest level of a release that serves this load
     outages: tuple[type[Exception], ...]  # a restart may cause these errors; any other fails the test
 
     def __init__(self, cluster: Cluster) -> None:

@@ -9,7 +9,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from etcd.caller import Caller
 from harness import Cluster, until
 from released import etcd_loads, native_loads, redis_loads
-from released.mixed_upgrade import current_level
+from released.releases import CURRENT_LEVEL
 
 PROGRAM = sys.argv.pop(1)
 
@@ -20,7 +20,7 @@ class Checks(unittest.TestCase):
         cls.cluster = cls.enterClassContext(Cluster(PROGRAM, 1, protocols=["redis", "etcd"], flags=["--partitions", 2]))
         cls.node, cls.etcd = cls.cluster.nodes[0], Caller(cls.cluster.addresses("etcd"))
         until("the keyspace serves", cls.etcd.serves)
-        until("the level rises", lambda: cls.cluster.json("level")["level"] == current_level())
+        until("the level rises", lambda: cls.cluster.json("level")["level"] == CURRENT_LEVEL)
 
     def after_four_steps(self, kind):
         load = kind(self.cluster)

@@ -1,10 +1,8 @@
 #!/usr/bin/env python3
-"""mixed_upgrade.py KAHUNA RELEASE LEVEL [--go-back]: upgrades a cluster node by node under each load that the release serves."""
+"""mixed_upgrade.py KAHUNA: upgrades a cluster of the last release node by node under load, goes half back, and on again."""
 
-import argparse
 import contextlib
 import pathlib
-import re
 import signal
 import sys
 import tempfile
@@ -12,12 +10,13 @@ import threading
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from etcd.caller import Caller
-from harness import TIMEOUT_S, Cluster, Node, run, until
+from harness import TIMEOUT_S, Cluster, Node, until
 from released.etcd_loads import EtcdLeases, EtcdTransactions, EtcdWatches
 from released.load import Load
 from released.native_loads import Scripts, Transactions
-from released.programs import released_program
+from released.programs import require_program
 from released.redis_loads import RedisCounter, RedisLists, RedisMulti, RedisScripts, RedisStream
+from released.releases import CURRENT_LEVEL, LAST
 
 LOADS: list[type[Load]] = [
     Transactions,
@@ -31,29 +30,20 @@ LOADS: list[type[Load]] = [
     EtcdLeases,
     EtcdWatches,
 ]
-SKIPPED = 77
-
-
-def current_level() -> int:
-    header = pathlib.Path(__file__).resolve().parents[2] / "runtime/levels.h"
-    return int(re.findall(r"kCurrentSemanticLevel\D*(\d+)", header.read_text())[0])
 
 
 class Upgrade:
     """Takes a running cluster of the release through its stages. Verbs use the new program."""
 
-    def __init__(self, cluster: Cluster, new: pathlib.Path, old_level: int) -> None:
-        self.cluster, self.old, self.new, self.old_level = cluster, cluster.program, new, old_level
+    def __init__(self, cluster: Cluster, new: pathlib.Path) -> None:
+        self.cluster, self.old, self.new = cluster, cluster.program, new
         cluster.program = new
-        until(f"all nodes have level {old_level}", lambda: self.levels() == {old_level})
+        until(f"all nodes have level {LAST.level}", lambda: self.levels() == {LAST.level})
         until("the keyspace serves", Caller(cluster.addresses("etcd")).serves)
-        self.loads = [kind(cluster) for kind in LOADS if kind.level <= old_level]
+        self.loads = [kind(cluster) for kind in LOADS]
 
     def levels(self) -> set[int]:
-        # 0.2.0 reports none.
-        return {
-            each["status"].get("level", self.old_level) for each in self.cluster.json("status", "--timeout", TIMEOUT_S)
-        }
+        return {each["status"]["level"] for each in self.cluster.json("status", "--timeout", TIMEOUT_S)}
 
     def wake(self) -> None:
         for load in self.loads:
@@ -116,41 +106,28 @@ class Upgrade:
         self.swap_leaders(n3, n1)
         self.replace(n1, self.new, signal.SIGKILL)
         self.replace(n2, self.new)
-        assert self.levels() == {self.old_level}, "the level has risen under a hold"
+        assert self.levels() == {LAST.level}, "the level has risen under a hold"
         self.cluster.run("level", "release", "--timeout", TIMEOUT_S)
 
-    def run(self, goes_back: bool) -> None:
+    def run(self) -> None:
         stop = threading.Event()
         with contextlib.ExitStack() as clients:
             for load in self.loads:
                 clients.enter_context(load.running(stop))
             self.stage("all nodes run the release")
-            if goes_back:
-                self.go_forward_and_half_back()
-            else:
-                self.go_forward()
-            level = current_level()
-            until(f"all nodes have level {level}", lambda: self.levels() == {level})
-            self.stage(f"the cluster has level {level}")
+            self.go_forward_and_half_back()
+            until(f"all nodes have level {CURRENT_LEVEL}", lambda: self.levels() == {CURRENT_LEVEL})
+            self.stage(f"the cluster has level {CURRENT_LEVEL}")
         for load in self.loads:
             load.check(self.cluster.nodes[0])
             print(f"{load.name}: {len(load.acknowledged)} acknowledged, {len(load.unknown)} unknown")
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description="Upgrades a cluster under load.")
-    parser.add_argument("program", type=pathlib.Path)
-    parser.add_argument("release", help="its commit")
-    parser.add_argument("level", type=int, help="of the release")
-    parser.add_argument("--go-back", action="store_true", help="take two nodes back under a hold; needs 0.4.0 or later")
-    options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="kahuna-released-") as scratch:
-        old = released_program(options.release, pathlib.Path(scratch))
-        if not old or run("env", old, "version", check=False).returncode != 0:
-            print(f"the released program is missing or does not start here: ./dev released {options.release} builds it")
-            return SKIPPED
+        old = require_program(LAST.commit, pathlib.Path(scratch))
         with Cluster(old, protocols=["redis", "etcd"], flags=["--partitions", 2, "--balance", "off"]) as cluster:
-            Upgrade(cluster, options.program.absolute(), options.level).run(options.go_back)
+            Upgrade(cluster, pathlib.Path(sys.argv[1]).absolute()).run()
     return 0
 
 

@@ -13,7 +13,6 @@ def number(entry: kahuna.Entry | None) -> int:
 
 
 class NativeBank(Bank):
-    level = 5
     outages = ()  # the client retries at another node, so no request may fail
 
     def __init__(self, cluster: Cluster) -> None:

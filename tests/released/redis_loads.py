@@ -20,7 +20,6 @@ def padded(ticket: int) -> str:
 
 
 class RedisLoad(Load):
-    level = 5
     outages = (Refused, Unanswered)
 
     def is_refusal(self, outage: Exception) -> bool:
@@ -61,8 +60,6 @@ class RedisMulti(RedisBank):
 
 
 class RedisScripts(RedisBank):
-    level = 8
-
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
         self.hash = call(
@@ -75,8 +72,6 @@ class RedisScripts(RedisBank):
 
 class RedisLists(RedisLoad):
     """Each step pushes a job, and every other step moves the oldest one to a second list."""
-
-    level = 8
 
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
@@ -108,8 +103,6 @@ class RedisLists(RedisLoad):
 
 class RedisStream(RedisLoad):
     """Each step adds an entry and reads one for a group. Every other step acknowledges that one."""
-
-    level = 11
 
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)

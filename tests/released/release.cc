@@ -2,7 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include <algorithm>
 #include <cstdlib>
 #include <filesystem>
 
@@ -65,25 +64,6 @@ std::string Release::unpack(const std::string& archive, const std::string& top) 
   fs::create_directory(to);
   run("tar -I zstd -xSf '" + (kFolder + name_) + "/" + archive + ".tar.zst' -C '" + to + "'");
   return to + "/" + top;
-}
-
-std::vector<std::string> releases() {
-  std::vector<std::string> names;
-  for (const auto& entry : fs::directory_iterator(kFolder))
-    if (fs::exists(entry.path() / "stopped.tar.zst"))
-      names.push_back(entry.path().filename().string());
-  std::sort(names.begin(), names.end());
-  return names;
-}
-
-std::vector<std::string> releases_without_counters() {
-  return {"7ba4d46"};
-}
-
-std::vector<std::string> recorded_releases() {
-  std::vector<std::string> names = releases();
-  for (const std::string& name : releases_with_features()) std::erase(names, name);
-  return names;
 }
 
 std::vector<std::string> releases_with_features() {

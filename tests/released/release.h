@@ -28,13 +28,9 @@ class Release {
   TemporaryDirectory unpacked_program_;  // /dev/shm may forbid programs
 };
 
-// Every release that has a folder with data.
-std::vector<std::string> releases();
-// Those whose servers cannot add to counters (kahuna/client/counters.h).
-std::vector<std::string> releases_without_counters();
-// Those whose directories have the keys that `record` writes.
-std::vector<std::string> recorded_releases();
-// Those whose directories and backup have one thing of each feature instead.
+// 0.5.0. Only its servers and clients work beside new ones. releases.py lists all releases.
+inline constexpr const char* kLastRelease = "961ec42";
+// Those whose `stopped`, `crashed` and `backup` have one thing of each feature.
 std::vector<std::string> releases_with_features();
 
 }  // namespace kahuna::testing

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""routine.py KAHUNA: follows the manual under load. It upgrades from 0.4.0, turns on TLS and users, replaces the CA, grows to five
+"""routine.py KAHUNA: follows the manual under load. It upgrades from the last release, turns on TLS and users, replaces the CA, grows to five
 nodes and shrinks to three. No native request may fail, and a lock keeps its token."""
 
 import contextlib
@@ -18,10 +18,11 @@ from etcd.caller import Caller
 from etcd.caller import Refused as EtcdRefused
 from harness import Cluster, Node, run, until
 from harness.resp import Client, Refused, Unanswered
-from released.programs import released_program
+from released.programs import require_program
+from released.releases import LAST
 from security.secured import PROGRAM, issue, read, write
 
-SKIPPED, UNAVAILABLE = 77, 14
+UNAVAILABLE = 14  # a code of gRPC
 
 
 class Clients:
@@ -182,10 +183,7 @@ class Operator:
 
 def main() -> int:
     with tempfile.TemporaryDirectory(prefix="kahuna-released-") as scratch:
-        old = released_program("c04ad0b", pathlib.Path(scratch))
-        if not old or run("env", old, "version", check=False).returncode != 0:
-            print("the released program is missing or does not start here: ./dev released c04ad0b builds it")
-            return SKIPPED
+        old = require_program(LAST.commit, pathlib.Path(scratch))
         with (
             Cluster(
                 old, protocols=["redis", "etcd"], flags=["--partitions", 4], client_flags=["--timeout=30"]

@@ -1,8 +1,7 @@
-// The servers of an earlier release are replaced by new ones, one after the other, while clients of
+// The servers of the last release are replaced by new ones, one after the other, while clients of
 // the new library go on.
 #include <gtest/gtest.h>
 
-#include <algorithm>
 #include <csignal>
 #include <iostream>
 
@@ -21,7 +20,7 @@ using namespace literals;
 
 constexpr size_t kPartitions = 3;  // meta, and two for users
 
-class Upgrade : public ::testing::TestWithParam<std::string> {
+class Upgrade : public ::testing::Test {
  protected:
   void SetUp() override {
     if (!release_.require_program()) return;
@@ -92,9 +91,6 @@ class Upgrade : public ::testing::TestWithParam<std::string> {
            await_numbers((node + 2) % 3, "base", last);
   }
   Result<client::AddReply> add() { return caller_->add("upgrades", 1); }
-  static bool is_of_level_two() {
-    return std::ranges::count(releases_without_counters(), GetParam()) > 0;
-  }
   // The node knows that all members run the new program.
   bool has_new_level(size_t node) const {
     return cluster_.status(node)["level"].text == std::to_string(kCurrentSemanticLevel.value());
@@ -112,24 +108,16 @@ class Upgrade : public ::testing::TestWithParam<std::string> {
                 cluster_.log(node).contains("is not readable by this version"))
         << cluster_.log(node);
   }
-  // Some server is of the release: additions are refused, unless the release knows them.
-  void expect_old_level() {
+  // Some server is of the release, so the level stays, and the release's features work.
+  void expect_old_level(size_t node) {
+    EXPECT_EQ(cluster_.status(node)["level"].text, std::to_string(kOldestLiveLevel.value()));
     const Result<client::AddReply> added = add();
-    if (!is_of_level_two()) {
-      EXPECT_TRUE(added) << added.error().text;
-    } else {
-      ASSERT_FALSE(added);
-      EXPECT_EQ(added.error().code, ErrorCode::kVersion) << added.error().text;
-      const Result<PartitionId> split = caller_->split_at("upgrades");
-      ASSERT_FALSE(split);
-      EXPECT_EQ(split.error().code, ErrorCode::kVersion) << split.error().text;
-    }
+    EXPECT_TRUE(added) << added.error().text;
   }
   void expect_new_level_and_no_failure() {
     EXPECT_TRUE(await_new_level(1)) << cluster_.log(1);
-    Result<client::AddReply> added = add();
-    EXPECT_TRUE(await([&] { return added || (added = add()); })) << added.error().text;
-    // A split needs level 4.
+    const Result<client::AddReply> added = add();
+    EXPECT_TRUE(added) << added.error().text;
     Result<PartitionId> split = caller_->split_at("upgrades");
     EXPECT_TRUE(await([&] { return split || (split = caller_->split_at("upgrades")); }))
         << split.error().text;
@@ -138,7 +126,7 @@ class Upgrade : public ::testing::TestWithParam<std::string> {
     EXPECT_EQ(load_->failures() + load_->unknown(), 0u);
   }
 
-  Release release_{GetParam()};
+  Release release_{kLastRelease};
   const std::vector<std::string> flags_{"--partitions", "2", "--log-keep-mib", "0",
                                         "--flush-mib",  "1"};
   Cluster cluster_{3, flags_};
@@ -146,13 +134,13 @@ class Upgrade : public ::testing::TestWithParam<std::string> {
   std::unique_ptr<RecordedLoad> load_;
 };
 
-TEST_P(Upgrade, OfOneServerAfterTheOtherFailsNothing) {
+TEST_F(Upgrade, OfOneServerAfterTheOtherFailsNothing) {
   load_->run_for(500_ms);
-  expect_old_level();
+  expect_old_level(0);
   ASSERT_TRUE(stop_for_long(2)) << cluster_.run({"status", "--json"}).out;
   ASSERT_TRUE(start(2, kahuna_binary(), 0)) << cluster_.log(2);
   for (const size_t node : {0, 1}) {
-    expect_old_level();
+    expect_old_level(2);
     ASSERT_TRUE(replace(node, 2)) << cluster_.log(node);
   }
   expect_new_level_and_no_failure();
@@ -160,11 +148,11 @@ TEST_P(Upgrade, OfOneServerAfterTheOtherFailsNothing) {
 
 // The last server that is to be replaced starts once more as it was, and the new ones send it the
 // whole state.
-TEST_P(Upgrade, ThatIsHalfDoneServesTheEarlierRelease) {
+TEST_F(Upgrade, ThatIsHalfDoneServesTheEarlierRelease) {
   for (const size_t node : {0, 1}) ASSERT_TRUE(replace(node, 2)) << cluster_.log(node);
   ASSERT_TRUE(stop_for_long(2)) << cluster_.run({"status", "--json"}).out;
   ASSERT_TRUE(start(2, release_.binary(), 0)) << cluster_.log(2);
-  expect_old_level();
+  expect_old_level(0);
   // Now the majority needs it.
   ASSERT_TRUE(stop(0)) << cluster_.log(0);
   load_->run_for(1_s);
@@ -173,7 +161,7 @@ TEST_P(Upgrade, ThatIsHalfDoneServesTheEarlierRelease) {
   expect_new_level_and_no_failure();
 }
 
-TEST_P(Upgrade, ThatIsHalfDoneCanBeTakenBack) {
+TEST_F(Upgrade, ThatIsHalfDoneCanBeTakenBack) {
   for (const size_t node : {0, 1}) ASSERT_TRUE(replace(node, 2)) << cluster_.log(node);
   for (const size_t node : {0, 1})
     ASSERT_TRUE(stop(node) && start(node, release_.binary(), 2)) << cluster_.log(node);
@@ -183,8 +171,8 @@ TEST_P(Upgrade, ThatIsHalfDoneCanBeTakenBack) {
 }
 
 // After SIGTERM the store has the newer formats. After SIGKILL only the log may have them.
-// A release of the current level knows all formats, so it has to serve again.
-TEST_P(Upgrade, ThatIsDoneRefusesADowngradeToALowerLevelAndLosesNothing) {
+// Until the level rises again after a release, that release knows all formats and has to serve.
+TEST_F(Upgrade, ThatIsDoneRefusesADowngradeToALowerLevelAndLosesNothing) {
   ASSERT_TRUE(load_->await_successes(1));
   const bool same_level = has_new_level(0);
   for (const size_t node : {0, 1, 2})
@@ -208,9 +196,6 @@ TEST_P(Upgrade, ThatIsDoneRefusesADowngradeToALowerLevelAndLosesNothing) {
   expect_new_level_and_no_failure();
 }
 
-INSTANTIATE_TEST_SUITE_P(Releases, Upgrade, ::testing::ValuesIn(releases()),
-                         [](const auto& info) { return info.param; });
-
 class UpgradeWithFeatures : public Upgrade {
  protected:
   cli::Json json(std::vector<std::string> arguments) const {
@@ -222,7 +207,7 @@ class UpgradeWithFeatures : public Upgrade {
 };
 
 // Both partitions go to each server in turn, so each version takes over from the other.
-TEST_P(UpgradeWithFeatures, KeepsTimesToLiveLocksAndEphemeralKeys) {
+TEST_F(UpgradeWithFeatures, KeepsTimesToLiveLocksAndEphemeralKeys) {
   json({"put", "session", "s", "--ttl", "1h"});
   json({"put", "page", "p", "--ephemeral"});
   const std::string owner = json({"lock", "job", "--ttl", "1h"})["owner"].text;
@@ -246,13 +231,13 @@ TEST_P(UpgradeWithFeatures, KeepsTimesToLiveLocksAndEphemeralKeys) {
   expect_new_level_and_no_failure();
 }
 
-TEST_P(UpgradeWithFeatures, OfAllServersUnderAHoldCanBeTakenBack) {
+TEST_F(UpgradeWithFeatures, OfAllServersUnderAHoldCanBeTakenBack) {
   std::vector<std::string> holding = flags_;
   holding.emplace_back("--hold-level");
   cluster_.set_flags(holding);
   ASSERT_TRUE(replace(0, 1)) << cluster_.log(0);
   const std::string level = json({"level"})["level"].text;
-  cluster_.set_flags(flags_);  // one start with the flag is enough, also under an older leader
+  cluster_.set_flags(flags_);  // one start with the flag is enough
   for (const size_t node : {0, 1, 2})
     ASSERT_TRUE(replace(node, (node + 1) % 3)) << cluster_.log(node);
   json({"put", "meanwhile", "kept", "--ttl", "1h"});
@@ -269,10 +254,6 @@ TEST_P(UpgradeWithFeatures, OfAllServersUnderAHoldCanBeTakenBack) {
   json({"level", "release"});
   expect_new_level_and_no_failure();
 }
-
-INSTANTIATE_TEST_SUITE_P(Releases, UpgradeWithFeatures,
-                         ::testing::ValuesIn(releases_with_features()),
-                         [](const auto& info) { return info.param; });
 
 }  // namespace
 }  // namespace kahuna::testing

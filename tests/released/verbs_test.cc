@@ -1,14 +1,13 @@
-// Verbs of one release, servers of another.
+// Verbs of the last release with new servers, and new verbs with its servers.
 #include <gtest/gtest.h>
 
-#include "tests/cluster/caller.h"
 #include "tests/cluster/cluster.h"
 #include "tests/released/release.h"
 
 namespace kahuna::testing {
 namespace {
 
-class Verbs : public ::testing::TestWithParam<std::string> {
+class ReleasedVerbs : public ::testing::Test {
  protected:
   void SetUp() override { release_.require_program(); }
   void start(const std::string& server) {
@@ -53,40 +52,21 @@ class Verbs : public ::testing::TestWithParam<std::string> {
     EXPECT_NE(bench.find("; 0 failed, 0 of unknown outcome"), std::string::npos) << bench;
   }
 
-  Release release_{GetParam()};
+  Release release_{kLastRelease};
   std::string client_ = kahuna_binary();
   Cluster cluster_{3, {"--scrub-mib-per-second", "1000"}};
 };
 
-TEST_P(Verbs, OfAnEarlierReleaseWorkWithNewServers) {
+TEST_F(ReleasedVerbs, OfTheLastReleaseWorkWithNewServers) {
   start(kahuna_binary());
   client_ = release_.binary();
   expect_verbs_work();
 }
 
-TEST_P(Verbs, WorkWithServersOfAnEarlierRelease) {
+TEST_F(ReleasedVerbs, WorkWithServersOfTheLastRelease) {
   start(release_.binary());
   expect_verbs_work();
 }
-
-INSTANTIATE_TEST_SUITE_P(Releases, Verbs, ::testing::ValuesIn(releases()),
-                         [](const auto& info) { return info.param; });
-
-using WithoutCounters = Verbs;
-
-TEST_P(WithoutCounters, AnAdditionEndsWithAClearError) {
-  start(release_.binary());
-  Caller caller(cluster_.addresses());
-  const Result<client::AddReply> added = caller.add("counter", 1);
-  ASSERT_FALSE(added);
-  EXPECT_EQ(added.error().code, ErrorCode::kVersion) << added.error().text;
-  EXPECT_NE(added.error().text.find("this server is older than its client"), std::string::npos)
-      << added.error().text;
-}
-
-INSTANTIATE_TEST_SUITE_P(Releases, WithoutCounters,
-                         ::testing::ValuesIn(releases_without_counters()),
-                         [](const auto& info) { return info.param; });
 
 }  // namespace
 }  // namespace kahuna::testing
