@@ -151,6 +151,7 @@ kahuna_script_test(released_refusals released/refusals_test.py ${server} PACKAGE
 kahuna_script_test(released_mixed released/mixed_upgrade.py ${server} PACKAGES zstd ${upgrade})
 kahuna_script_test(released_routine released/routine.py ${server} PACKAGES zstd openssl COVERS kahuna/node/auth kahuna/node/peers)
 kahuna_script_test(released_loads released/loads_test.py ${server})
+kahuna_left_out(released_python_client released "the Python tests of the last release take minutes: ./dev test --full runs them")
 
 set(packages_of_python ${pip})
 set(packages_of_typescript npm)

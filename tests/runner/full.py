@@ -125,6 +125,9 @@ def fuzzers(run: Run) -> None:
 def clients(run: Run) -> None:
     run.step("etcd-clients", run.server_and("tests/etcd", "tests/harness"), "./dev", "etcd-clients")
     run.step("api-examples", run.server_and("tests/clients", "tests/harness", "examples"), "./dev", "api-examples")
+    project.build("release", ["kahuna"])
+    script, program = "tests/released/python_client_test.py", "build/release/bin/kahuna"
+    run.step("released-python-client", run.server_and(script, "tests/released/releases.py"), script, program)
 
 
 def packages(run: Run) -> None:
