@@ -150,6 +150,9 @@ class Copies(RecordingTest):
             kept = without_fields(kept, "revision", "version", "create_revision", "mod_revision", "writes")
             return without_fields(kept, "lease", of="key ")
 
+        if RELEASE.exports_leases_as_ttls:
+            leased = {name: item for name, item in self.saved.items() if name.startswith("key ") and "lease" in item}
+            self.saved |= {name: item | {"expires": True} for name, item in leased.items()}
         Expected(exported(self.saved)).check(exported(self.cluster.content(self.node)))
 
     def test_the_export_in_json_lines_is_imported(self) -> None:

@@ -34,6 +34,10 @@ class Release:
         """Also HyperLogLogs, paged bitmaps and rules of retention."""
         return self.level >= 12
 
+    @property
+    def exports_leases_as_ttls(self) -> bool:
+        return self.level >= 13
+
 
 RELEASES = {
     release.commit: release
