@@ -88,7 +88,7 @@ class ImportModel final : importer::Scratch, collections::Storage {
     }
     add_key(draw_dump(Type::kString, 1), -kFarMs);
     const std::string hash = rdb::write_dump(
-        Type::kHash, std::vector<collections::Item>{{"a", "v"}, {"b", "v", 0, kFarMs}});
+        Type::kHash, std::vector<collections::Item>{{"a", "v"}, {"b", "v", 0, kFarMs / 2}});
     add_key(hash, rdb::kNever).dump = hash;
     file_ += "\xfe\x10";  // selects database 16, which Kahuna lacks
     add_key(draw_dump(Type::kString, 1), rdb::kNever).is_left_out = true;

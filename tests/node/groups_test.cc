@@ -218,7 +218,7 @@ TEST_F(GroupsTest, ACommandOfALaterLevelIsNotProposedAndMayBeRetried) {
   write(1);
   const partition::Command later{
       .kind = partition::kTokenFloor,
-      .body = partition::encode_floor_raise({descriptor_.start, Revision(100)})};
+      .body = partition::encode_floor_raise({descriptor_.start, 100})};
   const Result<> early = groups_->propose(PartitionId(1), partition::Command(later), 2);
   ASSERT_FALSE(early);
   EXPECT_EQ(early.error().code, ErrorCode::kVersion);

@@ -32,6 +32,24 @@ using node::Response;
 using partition::CommandKind;
 using partition::Verdict;
 
+// Writes wait for no timestamp, and request none.
+class AlwaysFresh final : public node::TimeSource {
+ public:
+  explicit AlwaysFresh(node::TimeSource& source) : source_(source) {}
+  void request(Callback<void(Timestamp)> done, Time until) override {
+    source_.request(std::move(done), until);
+  }
+  void request_after_election(Callback<void(Timestamp)> done) override {
+    source_.request_after_election(std::move(done));
+  }
+  bool is_fresh() const override { return true; }
+  void freshen(Callback<void()> done) override { done(); }
+  void on_proposed() override {}
+
+ private:
+  node::TimeSource& source_;
+};
+
 class TxnNode final : private node::Partitions {
  public:
   static constexpr size_t kBytesMax = 10'000;  // of a transaction over several partitions
@@ -49,6 +67,7 @@ class TxnNode final : private node::Partitions {
                              .serve = [this](node::Call&& call) {
                                call.done({.answer = Answer::kDone, .version = issue()});
                              }});
+    service_.links().time = &fresh_;
     service_.links().peers = &peers_;
     service_.links().collect_status = [](auto done) { done({}); };
     service_.open(map_, NodeId(1));
@@ -269,8 +288,8 @@ class TxnNode final : private node::Partitions {
   node::Gate gate_;
   node::Router router_{host_.host(), service_};
   node::Timestamps timestamps_{host_.host(), service_, [] { return std::vector<NodeId>(); },
-                               [] { return false; },  // writes wait for no timestamp
                                options_.keep_fresh};
+  AlwaysFresh fresh_{timestamps_};
   node::Listing listing_{host_.host(), service_.handlers(), router_, timestamps_, map_};
   node::TxnService transactions_{host_.host(), fibers_, service_,  router_,
                                  timestamps_,  map_,    bytes_max_};

@@ -427,7 +427,7 @@ TEST_F(LargeKeyspace, KeepsTheOrderAndTheHistoryOfALargeRevisionUntilItsCompacti
 }
 
 TEST_F(LargeKeyspace, WritesALargeDeletionInStepsAndShowsNoPartOfIt) {
-  level = partition::kSteppedRevisionsLevel;
+  level = kSteppedRevisionsLevel;
   ask({.what = kGrant, .leases = {5}, .seconds = 60});
   const Reply done = run(txn({erase({name(0), name(kKeys)}), put("z", "z")}));
   EXPECT_EQ(done.status.revision, filled + 1);

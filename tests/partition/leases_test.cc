@@ -3,6 +3,7 @@
 
 #include "kahuna/partition/format/lease.h"
 #include "kahuna/partition/state/kinds.h"
+#include "runtime/old_levels.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "schemas/leases_generated.h"

@@ -11,6 +11,7 @@
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/state/state_machine.h"
 #include "runtime/check.h"
+#include "runtime/old_levels.h"
 
 namespace kahuna::partition {
 

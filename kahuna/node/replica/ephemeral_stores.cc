@@ -189,7 +189,8 @@ bool EphemeralStores::load_step(Group& group) {
 void EphemeralStores::open(Group& group, std::unique_ptr<Ephemeral> store) {
   SOMETIMES(ephemeral_store_begins);
   own(group).store = std::move(store);
-  own(group).store->observe(proposer_.observed());  // SHV4
+  own(group).store->observe(
+      proposer_.observed());  // its versions lie above those of earlier leaders
   if (own(group).store->has_intents()) intents_alarm_.within(kIntentsInterval);
   groups_.touch(group);
   if (own(group).transfer) return step_soon(group);

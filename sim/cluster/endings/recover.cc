@@ -140,8 +140,8 @@ class LaggingSurvivor {
     }};
     return process_.run([&](Suspend s) -> Result<> {
       ASSIGN_OR_RETURN(logs_, migrations::read_journals(s, process_.host(), reading,
-                                                  process_.parts().identity->layout(),
-                                                  /*must_exist=*/true));
+                                                        process_.parts().identity->layout(),
+                                                        /*must_exist=*/true));
       return {};
     });
   }
