@@ -21,9 +21,9 @@ OLD_PROGRAMS: dict[Release, pathlib.Path] = {}
 
 
 def journals(directory: pathlib.Path) -> dict[pathlib.Path, str]:
-    """With `identity`, which says where each partition's log is."""
-    files = [directory / "identity", *directory.glob("journal*/*")]
-    return {file: hashlib.sha1(file.read_bytes()).hexdigest() for file in files}
+    files = {file: hashlib.sha1(file.read_bytes()).hexdigest() for file in directory.glob("journal*/*")}
+    assert files
+    return files
 
 
 class Refusals(unittest.TestCase):
