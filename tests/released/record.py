@@ -32,9 +32,10 @@ DECADES_S = 50 * 365 * 86_400
 CACHE_BYTES = 64 * 1024
 ATTEMPTS_MAX = 20
 STEPS_MIN = 5  # of each steady writer
-PAUSE_S = 0.3  # after each frozen node; no election begins so soon
-# With a lease, a leader that has lost its followers still serves the reads that precede a Prepare.
-FLAGS = ["--partitions", 3, "--reads", "lease", "--election-timeout-ms-min", 3000, "--election-timeout-ms-max", 3500]
+PAUSE_S = 0.2  # after each frozen node; no election begins so soon
+# With a lease, a leader that has lost its followers still serves the reads that precede a Prepare. The next start waits
+# for the end of that lease, so a longer election timeout slows each test.
+FLAGS = ["--partitions", 3, "--reads", "lease", "--election-timeout-ms-min", 1000, "--election-timeout-ms-max", 1300]
 OUTAGES = (ProcessError, ErrorReply, Unanswered, Refused, OSError, http.client.HTTPException)
 
 
