@@ -40,7 +40,7 @@ std::string_view client_method(std::string_view text) {
 CallRequest client_request(std::string_view text) {
   CallRequest request{std::string(text)};
   const std::string_view method = client_method(text);
-  if (is_among(method, "renew extend")) request.effect = CallEffect::kRenewal;
+  if (method == "renew") request.effect = CallEffect::kRenewal;
   if (is_among(method,
                "get get_many getMany scan keys history locks poll leader lock_info lockInfo "
                "lease_info leaseInfo"))

@@ -12,12 +12,13 @@
 namespace kahuna::sim {
 namespace {
 
-constexpr size_t kRepeatsMin = 3;
+constexpr size_t kRepeatsMin = 3, kRepeatsAcrossWritesMin = 10;
 constexpr size_t kCycleBytesMax = 260;
 
 struct Series {
   std::vector<size_t> calls;  // indexes of entries
   Duration longest;           // between the ends of two calls
+  bool spans_a_write = false;
 };
 
 bool is_much_longer(Duration one, Duration other) {
@@ -34,6 +35,7 @@ class SeriesFinder {
     const CallRequest& request = entry.request;
     if (request.effect == CallEffect::kWrite) {
       polls_.clear();
+      last_write_ = index;
       if (request.subject != 0) renewals_.erase(request.subject);
       return;
     }
@@ -47,7 +49,7 @@ class SeriesFinder {
 
   // In the order of their first calls.
   std::vector<Series> take() {
-    std::erase_if(series_, [](const Series& each) { return each.calls.size() < kRepeatsMin; });
+    std::erase_if(series_, [](const Series& each) { return each.calls.size() < (each.spans_a_write ? kRepeatsAcrossWritesMin : kRepeatsMin); });
     return std::move(series_);
   }
 
@@ -66,12 +68,14 @@ class SeriesFinder {
       return false;
     if (count == 2 && is_much_longer(series.longest, interval)) return false;
     series.longest = std::max(series.longest, interval);
+    series.spans_a_write |= last_write_ > series.calls.back();
     series.calls.push_back(index);
     return true;
   }
 
   std::span<const TimelineEntry> entries_;
   std::vector<Series> series_;
+  size_t last_write_ = 0;
   ByShape polls_;
   std::map<uint64_t, ByShape> renewals_;  // by subject
 };

@@ -4,7 +4,8 @@
 //   FOLD1 writes, notes and open calls are never folded;
 //   FOLD2 a changed result ends a series, except for a time to live that counts down;
 //   FOLD3 a write or a note ends the process's series of polls. A series of renewals ends only at a
-//      write of its key, since the holder of a lock works while it renews;
+//      write of its key, since the holder of a lock works while it renews. Such a series needs ten calls,
+//      because its line hides their order with those writes;
 //   FOLD4 a call that ends much later than the series' pace begins a new one, so that a pause shows;
 //   FOLD5 series that alternate share a line, if that stays short.
 #pragma once

@@ -275,7 +275,7 @@ RunReport Simulation::collect() {
   report.faults_from = faults_from_;
   report.healed_from = healed_from_;
   std::map<std::string_view, uint64_t> struck;
-  for (const FaultRecord& fault : report.fault_log) ++struck[fault.name];
+  for (const FaultRecord& fault : report.happened()) ++struck[fault.name];
   for (const auto& [name, count] : struck)
     report.faults.push_back({std::string(name), true, count});
   if (recorder_) report.recording = recorder_->take();

@@ -181,11 +181,12 @@ std::string Timeline::explain(const RunReport& report) const {
     if (entry.is_folded) call.to = call.from;  // the text has the span
     lines.push_back({entry.from, entry.to, lines.size(), line_of(call, report)});
   }
-  const size_t faults = report.fault_log.size();
+  const std::vector<FaultRecord> happened = report.happened();
+  const size_t faults = happened.size();
   std::string text = faults == 0 ? "No random fault is needed.\n"
                                  : fmt::format("{} fault{}:\n", faults, faults == 1 ? "" : "s");
-  for (const FaultRecord& fault : report.fault_log) {
-    if (&fault < report.fault_log.data() + kLinesMax) text += "  " + in_plain_words(fault) + "\n";
+  for (const FaultRecord& fault : happened) {
+    if (&fault < happened.data() + kLinesMax) text += "  " + in_plain_words(fault) + "\n";
     lines.push_back({fault.at, fault.at, lines.size(),
                      line_at(fault.at, "FAULT", in_plain_words(fault), report)});
   }

@@ -52,6 +52,22 @@ Result<> write_files(const CommandOptions& options, const RunReport& report) {
   return console::write_file(options.trace_file, text);
 }
 
+// Writes the report again, with marks. The first one stays if the user interrupts the search.
+Result<> mark_needed_faults(const CommandOptions& options, const RunReport& report) {
+  if (options.report_file.empty() || options.machine || !options.run.drive.empty() ||
+      report.verdict != Verdict::kFail || report.fault_log.empty())
+    return {};
+  console::print("{} is written; searching for the faults that the failure needs\n",
+                 options.report_file);
+  console::flush();
+  const std::optional<Selection> needed = fewest_faults(options, [](size_t) {});
+  if (!needed) return {};
+  console::print("needed faults: {}\n", needed->text());
+  return console::write_file(
+      options.report_file,
+      report_page(options.run, report, replay_command(options, options.run.seed), needed));
+}
+
 // What another process of this program reads (command_campaign.cc).
 void print_machine_lines(const CommandOptions& options, const RunReport& report) {
   for (const FaultCount& fault : report.faults)
@@ -110,6 +126,8 @@ int run_one(const CommandOptions& options) {
   }
   if (!report.reason.empty()) console::print("{}\n", report.reason);
   if (!report.details.empty()) console::print("{}\n", report.details);
+  if (auto marked = mark_needed_faults(options, report); !marked)
+    return usage_error(marked.error().text);
   if (report.verdict != Verdict::kPass && !options.machine)
     console::print("replay: {}\n", replay_command(options, options.run.seed));
   if (!options.report_file.empty() && !options.run.drive.empty())

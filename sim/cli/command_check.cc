@@ -32,7 +32,8 @@ constexpr const char* kHelp =
                                read-committed        reads of committed writes
   --json                     print JSON
 
-Reads, writes and deletes of single keys must be linearizable.
+Reads, writes and deletes of single keys must be linearizable. A history with other operations, such as
+locks or sequences, is at best undecided: only `kahuna sim` checks those, in the run that makes them.
 
 Exit status: 0 nothing is wrong, 1 violation, 2 wrong usage or a file that cannot be read, 3 undecided.
 )";
@@ -159,8 +160,7 @@ void print_json(const HistoryCheck& result, Isolation level) {
 Finding HistoryCheck::finding() const {
   for (const Finding worst : {Finding::kViolation, Finding::kUndecided})
     if (of_operations.finding == worst || of_transactions.finding == worst) return worst;
-  const bool has_only_others = others > 0 && operations + transactions == 0;
-  return has_only_others ? Finding::kUndecided : Finding::kOk;
+  return others > 0 ? Finding::kUndecided : Finding::kOk;
 }
 
 std::string HistoryCheck::text() const {

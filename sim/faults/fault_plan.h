@@ -158,6 +158,8 @@ struct FaultRecord {
   std::string_view name;  // of its kind
   uint64_t number;  // of its kind, from 0
   std::string text;
+  // False: it has only prepared a later fault, or its crash never came. A replay still needs it.
+  bool has_happened = true;
 };
 
 // Decides FAULT_POINT: a site is active in a run with probability `active`, and then fires at a
@@ -276,7 +278,7 @@ class FaultPlan {
   // How often each kind has fired, by name; kinds that exist in this run and never fired count 0.
   // In-code points appear as "point:NAME" besides.
   std::map<std::string, uint64_t> counts() const;
-  // In order of time; the first kLogMax.
+  // In the order in which they began; the first kLogMax.
   static constexpr size_t kLogMax = 20'000;
   const std::vector<FaultRecord>& log() const { return log_; }
   // For people: which kinds, how often.
@@ -305,6 +307,9 @@ class FaultPlan {
   bool crash(FaultKind kind, RandomStream& random, std::string& text);
   // False, and nothing happens, when that process has ended meanwhile, or too many nodes are down.
   bool crash_now(size_t node, uint64_t incarnation, CrashKind kind, Duration down);
+  // Returns a task that tries crash_now() for the fault that is being struck. That fault has happened
+  // once a call returns true.
+  std::function<bool()> later_crash(size_t node, CrashKind kind, Duration down);
   // The injector of in-code points; made when there is none.
   FaultPoints& points();
   bool stop(RandomStream& random, std::string& text);
@@ -360,6 +365,7 @@ class FaultPlan {
   std::function<bool()> take_backup_;
   std::unique_ptr<FaultPoints> points_;
   std::vector<FaultRecord> log_;
+  bool is_deferred_ = false;  // the fault that is being struck has called later_crash()
 };
 
 }  // namespace kahuna::sim

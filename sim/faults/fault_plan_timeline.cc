@@ -130,13 +130,13 @@ void FaultPlan::strike(FaultKind kind, uint64_t number) {
   RandomStream random(world_.seed(), "fault.what", static_cast<uint64_t>(kind) << 40 | number);
   std::string text;
   if (!wanted(name_of(kind), number)) return;
-  if (apply(kind, random, text))
-    ++timelines_[static_cast<size_t>(kind)].fired;
-  else if (kind == FaultKind::kClone || kind == FaultKind::kRollBack)
-    text = "an attempt, which may copy a directory for a later one";  // so a replay needs it too
-  else
-    return;
-  if (log_.size() < kLogMax) log_.push_back({world_.now(), kind, name_of(kind), number, std::move(text)});
+  const bool has_begun = apply(kind, random, text);
+  const bool has_happened = !std::exchange(is_deferred_, false) && has_begun;
+  if (has_happened) ++timelines_[static_cast<size_t>(kind)].fired;
+  if (!has_begun && kind != FaultKind::kClone && kind != FaultKind::kRollBack) return;
+  if (!has_begun) text = "an attempt, which may copy a directory for a later one";
+  if (log_.size() < kLogMax)
+    log_.push_back({world_.now(), kind, name_of(kind), number, std::move(text), has_happened});
 }
 
 void FaultPlan::strike(std::string_view name, uint64_t number,
@@ -256,32 +256,41 @@ bool FaultPlan::crash(FaultKind kind, RandomStream& random, std::string& text) {
   size_t node = 0;
   while (dice >= weights[node]) dice -= weights[node++];
   NodeHandle handle = target_.handle(node);
-  uint64_t incarnation = world_.incarnation(handle);
   CrashKind how = kind == FaultKind::kPower ? CrashKind::kPower : CrashKind::kProcess;
   text = node_name(node) + " for " + to_string(down);
-  if (!aimed) {
-    crash_now(node, incarnation, how, down);
-    return true;
-  }
+  if (!aimed) return crash_now(node, world_.incarnation(handle), how, down);
+  const std::function<bool()> crash = later_crash(node, how, down);
   uint64_t within = random.below(1000);
   if (random.chance(1, 2)) {
     text += ", between two batches of an append";
     on_pass(kBetweenBatches, node, [=, this] {
-      later(world_.now(), [=, this] {
-        if (crash_now(node, incarnation, how, down)) SOMETIMES(sim_crash_between_batches);
+      later(world_.now(), [=] {
+        if (crash()) SOMETIMES(sim_crash_between_batches);
       });
     });
-    later(world_.now() + kPassWait, [=, this] { crash_now(node, incarnation, how, down); });
+    later(world_.now() + kPassWait, [=] { crash(); });
     return true;
   }
   text += ", while it writes";
-  world_.on_next_write(handle, [this, node, incarnation, how, down, within](Duration taken) {
+  world_.on_next_write(handle, [this, crash, within](Duration taken) {
     later(world_.now() + Duration::nanos(taken.nanos() / 1000 * static_cast<int64_t>(within)),
-          [=, this] { crash_now(node, incarnation, how, down); });
+          [=] { crash(); });
   });
-  later(world_.now() + Duration::seconds(1),
-        [=, this] { crash_now(node, incarnation, how, down); });
+  later(world_.now() + Duration::seconds(1), [=] { crash(); });
   return true;
+}
+
+std::function<bool()> FaultPlan::later_crash(size_t node, CrashKind kind, Duration down) {
+  is_deferred_ = true;
+  return [=, this, record = log_.size(), incarnation = world_.incarnation(target_.handle(node))] {
+    if (!crash_now(node, incarnation, kind, down)) return false;
+    const FaultKind fault = kind == CrashKind::kPower ? FaultKind::kPower : FaultKind::kCrash;
+    ++timelines_[static_cast<size_t>(fault)].fired;
+    if (record >= log_.size()) return true;
+    log_[record].at = world_.now();
+    log_[record].has_happened = true;
+    return true;
+  };
 }
 
 bool FaultPlan::crash_now(size_t node, uint64_t incarnation, CrashKind kind, Duration down) {

@@ -57,7 +57,8 @@ Duration length_of(std::string_view text) {
 
 class ReportPage {
  public:
-  ReportPage(const RunOptions& run, const RunReport& report) : run_(run), report_(report) {
+  ReportPage(const RunOptions& run, const RunReport& report, const std::optional<Selection>& needed)
+      : run_(run), report_(report), needed_(needed) {
     if (report.verdict == Verdict::kFail)
       witnesses_ = witnesses_in(report.reason + "\n" + report.details, report.history);
     end_ = report.simulated.nanos();
@@ -86,6 +87,7 @@ class ReportPage {
     out.number("group", group_of(report_)).number("judge", judge());
     out.text("work", to_string(report_.work)).values("nodes", report_.recording.nodes);
     out.raw("roles", roles()).raw("processes", processes()).raw("faults", faults());
+    out.truth("marked", needed_.has_value());
     out.raw("steps", list(report_.recording.steps, [](const Recording::Step& step) {
               return text::tuple_of(step.at.nanos(), step.text);
             }));
@@ -137,11 +139,13 @@ class ReportPage {
   }
 
   std::string faults() const {
-    size_t step = report_.fault_log.size() / kFaultsMax + 1, i = 0;
-    return list(report_.fault_log, [&](const FaultRecord& fault) -> std::string {
-      if (i++ % step != 0 && !near(fault.at.nanos())) return {};
+    const std::vector<FaultRecord> all = report_.happened();
+    size_t step = all.size() / kFaultsMax + 1, i = 0;
+    return list(all, [&](const FaultRecord& fault) -> std::string {
+      const bool is_needed = needed_ && needed_->has(fault.name, fault.number);
+      if (i++ % step != 0 && !near(fault.at.nanos()) && !is_needed) return {};
       return text::tuple_of(fault.at.nanos(), length_of(fault.text).nanos(),
-                            fault.name, fault.number, fault.text);
+                            fault.name, fault.number, fault.text, int(is_needed));
     });
   }
 
@@ -218,15 +222,17 @@ class ReportPage {
 
   const RunOptions& run_;
   const RunReport& report_;
+  const std::optional<Selection>& needed_;
   std::set<OperationNumber> witnesses_;
   int64_t end_ = 0, from_ = 0, to_ = 0;
 };
 
 }  // namespace
 
-std::string report_page(const RunOptions& run, const RunReport& report, std::string_view replay) {
+std::string report_page(const RunOptions& run, const RunReport& report, std::string_view replay,
+                        const std::optional<Selection>& needed) {
   return page_around(fmt::format("kahuna sim, seed {}: {}", run.seed, name_of(report.verdict)),
-                     ReportPage(run, report).data(replay));
+                     ReportPage(run, report, needed).data(replay));
 }
 
 }  // namespace kahuna::sim

@@ -18,8 +18,10 @@ namespace kahuna::sim {
 
 inline constexpr size_t kPageBytesMax = size_t{5} << 20;
 
-// `report` was made with RunOptions::record.
-std::string report_page(const RunOptions& run, const RunReport& report, std::string_view replay);
+// `report` was made with RunOptions::record. The page marks the `needed` faults: the run still fails
+// with these alone.
+std::string report_page(const RunOptions& run, const RunReport& report, std::string_view replay,
+                        const std::optional<Selection>& needed = {});
 
 // The page around the data; `data` is a JSON object that may stand inside a script element.
 std::string page_around(std::string_view title, std::string_view data);

@@ -90,8 +90,8 @@ function layout() {
   pack(D.ops.filter(o => o[4]), o => o[0], o => o[1]).forEach((row, i) => lane(i ? "" : "witness", 13, row.map(o => ({from: o[0], to: o[1], colour: "wit", text: o[5], label: "", wit: 1}))));
   // With many kinds, a fault lies in the lane of the node that it names.
   const laneOf = f => $("kinds").checked ? f[2] : (names => names.length === 1 ? "faults of " + names[0] : "other faults")(D.nodes.filter(n => f[4].split(/[ ,:]/).includes(n)));
-  for (const label of [...new Set(D.faults.map(laneOf))].sort()) lane(label, 13, D.faults.filter(f => laneOf(f) === label).sort((a, b) => b[1] - a[1])
-    .map(f => ({from: f[0], to: faultEnd(f), colour: "fault", text: f[2] + "#" + f[3] + " " + f[4], label: $("kinds").checked ? "" : f[2]})));
+  for (const label of [...new Set(D.faults.map(laneOf))].sort()) lane(label, 13, D.faults.filter(f => laneOf(f) === label).sort((a, b) => a[5] - b[5] || b[1] - a[1])
+    .map(f => ({from: f[0], to: faultEnd(f), colour: D.marked && !f[5] ? "follow" : "fault", text: (f[5] ? "needed: " : "") + f[2] + "#" + f[3] + " " + f[4], label: $("kinds").checked ? "" : f[2]})));
   D.machines.forEach((name, machine) => { const own = D.calls.filter(c => c[2] === machine);
     const span = c => ({from: c[0], to: c[1], colour: c[3] === 4 ? "msg" : outcomeColour[c[3]], text: name + ": " + c[4], label: c[3] === 4 ? "" : c[4], wit: 1});
     const calls = pack(own.filter(c => c[3] !== 4), c => c[0], c => c[1], 0), notes = own.filter(c => c[3] === 4);
@@ -158,14 +158,14 @@ $("line").textContent = D.line; $("work").textContent = D.work; $("details").tex
 $("copy").onclick = () => navigator.clipboard ? navigator.clipboard.writeText(D.replay) : getSelection().selectAllChildren($("replay"));
 const groups = [...new Set(D.roles.map(r => r[2]))].sort((a, b) => a - b);
 for (const group of groups) $("group").add(new Option(group ? String(group) : "0 (meta)", group, false, group === D.group));
-for (const [colour, text] of [["lead", "leads"], ["cand", "campaigns"], ["follow", "follows"], ["line", "boots, or has no replica"], ["down", "down"], ["fault", "fault"], ["ok", "ok"], ["info", "outcome unknown"], ["fail", "refused"], ["wit", "witness"], ["msg", "message"]]) {
+for (const [colour, text] of [["lead", "leads"], ["cand", "campaigns"], ["follow", "follows"], ["line", "boots, or has no replica"], ["down", "down"], ["fault", D.marked ? "needed fault; others are grey" : "fault"], ["ok", "ok"], ["info", "outcome unknown"], ["fail", "refused"], ["wit", "witness"], ["msg", "message"]]) {
   const i = document.createElement("i"); i.style.background = "var(--" + colour + ")"; $("key").append(i, text); }
 rows($("wtable"), D.ops.filter(o => o[4]), o => [time(o[0], 1), outcome[o[3]], o[5]], o => [o[0], o[1]]);
 function listFaults() { const seen = D.faults.filter(f => f[0] <= to && faultEnd(f) >= from), counts = new Map(), MOST = 60;
   for (const f of seen) counts.set(f[2], (counts.get(f[2]) || 0) + 1);
   $("fsum").textContent = "Faults in view: " + seen.length + " of " + D.faults.length + (seen.length > MOST ? "; the last " + MOST + " are listed, zoom in for others" : "");
   $("fkinds").textContent = [...counts].sort((a, b) => b[1] - a[1]).map(c => c[1] + " " + c[0]).join(", ") + (D.machines.length ? "" : "\nFaults at a rate, such as lost frames, and the crashes of settings such as crash-flushing are not listed."); $("ftable").replaceChildren();
-  rows($("ftable"), seen.slice(-MOST), f => [time(f[0], 1), f[2] + "#" + f[3], f[4]], f => [f[0], faultEnd(f)]); }
+  rows($("ftable"), D.faults.filter(f => f[5]).concat(seen.filter(f => !f[5]).slice(-MOST)), f => [time(f[0], 1), (f[5] ? "needed: " : "") + f[2] + "#" + f[3], f[4]], f => [f[0], faultEnd(f)]); }
 $("kinds").checked = new Set(D.faults.map(f => f[2])).size <= 6; $("faults").open = D.verdict === "FAIL" && !D.machines.length;
 rows($("ctable"), D.checkpoints, c => [c[0], c[1]]);
 rows($("atable"), D.calls.map(c => [c[0], c[1], D.machines[c[2]], (c[3] === 4 ? "# " : "") + c[4]])

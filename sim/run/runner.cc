@@ -70,6 +70,13 @@ Selection issued_in(const History& history) {
 Selection RunReport::struck() const {
   return struck_in(fault_log);
 }
+
+std::vector<FaultRecord> RunReport::happened() const {
+  std::vector<FaultRecord> all = fault_log;
+  std::erase_if(all, [](const FaultRecord& each) { return !each.has_happened; });
+  std::ranges::stable_sort(all, {}, &FaultRecord::at);
+  return all;
+}
 Selection RunReport::issued() const {
   return issued_in(history);
 }

@@ -48,7 +48,7 @@ struct RunReport {
   std::string details;                 // more of it, for people
   std::string spec;                    // every choice, as KEY=VALUE
   std::string plan;                    // the fault plan, for people: which kinds, how often
-  std::vector<FaultRecord> fault_log;  // what struck, in order of time
+  std::vector<FaultRecord> fault_log;  // as FaultPlan::log()
   bool fault_log_whole = true;         // ... all of it
   TrueTime faults_from;                // when the plan began; 0 when it never did
   TrueTime healed_from;                // when the second phase began; 0 when it never did
@@ -73,6 +73,8 @@ struct RunReport {
   std::string healthy_line() const;
   // Faults of the time line that struck; arrivals that became operations (Workload::only).
   Selection struck() const;
+  // Those of `fault_log` that have happened, in order of time.
+  std::vector<FaultRecord> happened() const;
   Selection issued() const;
   // "PASS seed=… hash=… sim=…s wall=…s events=… ops=… faults=… splits=… merges=… moves=…"
   std::string last_line(uint64_t seed) const;

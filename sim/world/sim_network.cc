@@ -392,6 +392,11 @@ void SimNetwork::run_input(const Event& input) {
         break;
       }
       Side& side = c->sides[0];
+      // A reset has overtaken the answer. A stream would never learn of it.
+      if (side.closed) {
+        finish_connect(input.a, fail(ErrorCode::kUnavailable, "connection reset"));
+        break;
+      }
       auto stream = std::make_unique<SimStream>(*this, input.a, side.remote);
       side.stream = stream.get();
       finish_connect(input.a, std::move(stream));

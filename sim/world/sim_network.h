@@ -14,7 +14,8 @@
 //
 // 1. Bytes of one direction arrive in order, each at most once, and never after on_closed.
 // 2. Nothing is delivered inside the call that caused it.
-// 3. All draws come from streams named after the ordered pair of nodes.
+// 3. A process gets no stream whose connection has closed already: it would never be notified.
+// 4. All draws come from streams named after the ordered pair of nodes.
 #pragma once
 
 #include <cstdint>

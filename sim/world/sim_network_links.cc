@@ -165,8 +165,8 @@ void SimNetwork::accept(uint64_t end) {
   auto listener = nodes_[side.node].listeners.find(c->port);
   auto stream = std::make_unique<SimStream>(*this, end, side.remote);
   side.stream = stream.get();
-  // Nobody listens any more: the stream is closed at once.
-  if (listener == nodes_[side.node].listeners.end()) return;
+  // Nobody listens any more, or a reset came first: the stream is closed at once.
+  if (listener == nodes_[side.node].listeners.end() || side.closed) return;
   listener->second->accept(std::move(stream));
 }
 

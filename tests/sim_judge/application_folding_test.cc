@@ -71,10 +71,25 @@ TEST_F(ApplicationFolding, AScriptThatRefusesBeforeItWritesIsAPoll) {
 TEST_F(ApplicationFolding, RenewalsFoldAcrossWorkButNotAcrossAWriteOfTheirKey) {
   for (int round = 0; round < 2; ++round) {
     call("SET l t EX 5", "+OK");
-    repeat(3, "EXPIRE l 5\nDEL a", ":1\r\n:1");
-    EXPECT_EQ(lines(), (Lines{"SET l t EX 5 -> OK", "3 times in 200 ms: renewal: EXPIRE l 5 -> 1",
-                              "DEL a -> 1", "DEL a -> 1", "DEL a -> 1"}));
+    repeat(10, "EXPIRE l 5\nDEL a", ":1\r\n:1");
+    Lines expected{"SET l t EX 5 -> OK", "10 times in 900 ms: renewal: EXPIRE l 5 -> 1"};
+    expected.insert(expected.end(), 10, "DEL a -> 1");
+    EXPECT_EQ(lines(), expected);
   }
+}
+
+TEST_F(ApplicationFolding, AFewRenewalsKeepTheirPlacesBetweenWrites) {
+  call("SET l t EX 5", "+OK");
+  repeat(9, "EXPIRE l 5\nDEL a", ":1\r\n:1");
+  Lines expected{"SET l t EX 5 -> OK"};
+  for (int i = 0; i < 9; ++i)
+    expected.insert(expected.end(), {"renewal: EXPIRE l 5 -> 1", "DEL a -> 1"});
+  EXPECT_EQ(lines(), expected);
+}
+
+TEST_F(ApplicationFolding, TheExtensionOfAKeyIsAWrite) {
+  for (int i = 0; i < 12; ++i) client_call(ada, "extend('session/1', 60)");
+  EXPECT_EQ(lines(), Lines(12, "extend('session/1', 60)"));
 }
 
 TEST_F(ApplicationFolding, APauseOrARestartEndsASeries) {

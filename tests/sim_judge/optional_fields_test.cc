@@ -37,6 +37,14 @@ TEST(OptionalFields, ValuesAndTheGivenRevisionsAreChecked) {
   EXPECT_EQ(file_verdict(writes + file_read(R"("value":2,"revision":0)")), "FAIL");
 }
 
+TEST(OptionalFields, UncheckedLocksAndSequencesAreNoPass) {
+  for (const char* f : {"lock", "next"}) {
+    const std::string other = file_call(f, R"("value":1)", R"("value":1,"done":true)", "name");
+    EXPECT_EQ(file_verdict(file_write(1) + other), "UNKNOWN") << f;
+    EXPECT_EQ(file_verdict(file_write(1) + other + file_read(R"("value":2)")), "FAIL") << f;
+  }
+}
+
 TEST(OptionalFields, TheSimulatorStillRequiresRevisions) {
   EXPECT_EQ(check_registers(*History::from_json_lines(file_write(1))).finding, Finding::kViolation);
 }

@@ -114,6 +114,26 @@ TEST(FaultPlan, CrashesAimAtWrites) {
   EXPECT_GT(in_flight, crashes * 3 / 10) << crashes;
 }
 
+// A crash that waits for a write may find its node down already.
+TEST(FaultPlan, OnlyTheCrashesThatCameHaveHappened) {
+  size_t void_ones = 0;
+  for (uint64_t seed = 1; seed <= 20; ++seed) {
+    Spec spec(seed);
+    spec.pin("fault.crash.every", "100ms");
+    const FaultSet set = *draw_faults(spec, "crash");
+    World world(seed, draw_world(spec, set, {}));
+    ToyCluster cluster(world, 3, 100_ms);
+    FaultPlan plan(world, spec, set, cluster);
+    plan.begin();
+    world.run_until(world.now() + 10_s);
+    const auto happened = size_t(std::ranges::count_if(plan.log(), &FaultRecord::has_happened));
+    EXPECT_EQ(happened, cluster.crashes);
+    EXPECT_EQ(plan.counts().at("crash"), cluster.crashes);
+    void_ones += plan.log().size() - happened;
+  }
+  EXPECT_GT(void_ones, 0U);
+}
+
 TEST(FaultPlan, SecondPhaseHealsTheChosenAndFreezesTheRest) {
   for (uint64_t seed = 1; seed <= 30; ++seed) {
     Spec spec(seed);

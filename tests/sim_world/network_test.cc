@@ -281,6 +281,23 @@ TEST(SimNetwork, ResetsBothSidesOrOne) {
   EXPECT_NE(q.near().closed.has_value(), q.far().closed.has_value());
 }
 
+TEST(SimNetwork, AResetDuringTheHandshakeFailsTheConnectOrClosesItsStream) {
+  int failed = 0;
+  for (uint64_t seed = 1; seed <= 20; ++seed) {
+    Pair p(calm(), seed);
+    const Dial dial(p.world, p.a, "b");
+    ASSERT_TRUE(
+        p.world.run_until([&] { return !p.server->accepted.empty(); }, p.world.now() + 5_s));
+    p.run(Duration::micros(int64_t(seed - 1) * 30));
+    ASSERT_TRUE(p.world.network().reset_one(p.b.index, false));
+    p.run(1_s);
+    EXPECT_TRUE(dial.error || dial.endpoint->closed) << seed;
+    failed += dial.error ? 1 : 0;
+  }
+  EXPECT_GT(failed, 0);
+  EXPECT_LT(failed, 20);
+}
+
 TEST(SimNetwork, StreamMayBeDestroyedInItsHandler) {
   struct Suicidal : StreamHandler {
     std::unique_ptr<Stream> stream;
