@@ -158,6 +158,7 @@ class Shard final : public Partitions, public Groups::Hooks {
   Result<> propose_with_time(PartitionId partition, partition::Command&& command, Written&& done);
   void finish_read(Token token, Result<ReadAnswer>&& answer);
   void spawn(const char* name, Callback<Result<>(Suspend)> work, Done done);
+  raft::Confirmation followed_leader(PartitionId partition) const;
   void share_journal(RecoveredGroups recovered);
   template <class Value>
   void send_to(NodeId peer, const Value& value);

@@ -27,6 +27,12 @@ void Shard::wake(PartitionId partition) {
 }
 
 raft::Confirmation Shard::confirmation(PartitionId partition) const {
+  const raft::Confirmation confirmation = followed_leader(partition);
+  if (observer_ && confirmation.follower) observer_->on_confirmation(confirmation);
+  return confirmation;
+}
+
+raft::Confirmation Shard::followed_leader(PartitionId partition) const {
   if (!is_here(partition)) {
     const auto found = leaders_.find(partition);
     if (found == leaders_.end() || !found->second.change.followed_term) return {};
@@ -73,6 +79,7 @@ Result<> Shard::propose_with_time(PartitionId partition, partition::Command&& co
     reads_.take(token);
     return accepted;
   }
+  if (observer_) observer_->on_read(request, token);
   const auto place = static_cast<uint32_t>(token);
   while (reading_.size() <= place)
     reading_.push_back(std::make_unique<std::optional<ReadRequest>>());
@@ -120,6 +127,9 @@ void Shard::on_read(Token token, Result<> granted) {
   Reader* reader = reads_.find(token);
   if (!reader) return;
   ReadRequest& request = **reading_[static_cast<uint32_t>(token)];
+  if (observer_)
+    observer_->on_read_end(request.partition, token,
+                           granted ? groups_->state(request.partition) : nullptr);
   const partition::Kind& kind = partition::properties_of(request.query.kind);
   if (granted && !request.is_local)
     if (const Index entry = groups_->proposer().unapplied_downtime(request.partition))

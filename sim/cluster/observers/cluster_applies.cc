@@ -22,6 +22,12 @@ void AppliedEntries::restarted(size_t node) {
   for (auto& [id, group] : groups_) group.last.erase(node);
 }
 
+Index AppliedEntries::highest(PartitionId id) const {
+  const auto found = groups_.find(id);
+  if (found == groups_.end() || found->second.entries.empty()) return {};
+  return Index(found->second.first.value() + found->second.entries.size() - 1);
+}
+
 std::optional<std::string> AppliedEntries::on_apply(size_t node, PartitionId id,
                                                     const raft::Entry& entry,
                                                     const partition::Reply& reply) {

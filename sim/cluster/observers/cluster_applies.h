@@ -21,6 +21,8 @@ class AppliedEntries {
   // Text of the violation, if this application is one.
   std::optional<std::string> on_apply(size_t node, PartitionId group, const raft::Entry& entry,
                                       const partition::Reply& reply);
+  // The last entry that any replica has applied; 0: none.
+  Index highest(PartitionId id) const;
   uint64_t applied() const { return applied_; }
 
  private:

@@ -84,6 +84,21 @@ class Observers::Watcher final : public node::Observer {
       all_.run_.report("index", machine_.name + ": " + *wrong);
   }
 
+  void on_read(const node::ReadRequest& request, uint64_t token) override {
+    all_.reads_.on_read(node_, request, token);
+  }
+
+  void on_read_end(PartitionId group, uint64_t token,
+                   const partition::StateMachine* state) override {
+    const auto applied = state ? std::optional(state->applied().index) : std::nullopt;
+    if (auto wrong = all_.reads_.on_read_end(node_, group, token, applied))
+      all_.run_.report("stale-read", *wrong);
+  }
+
+  void on_confirmation(const raft::Confirmation& confirmation) override {
+    all_.reads_.on_confirmation(confirmation);
+  }
+
   void on_state(NodeId, PartitionId group, const partition::StateMachine& state) override {
     check_lineage(
         all_.lineage_.holds(node_, {state.applied().index, state.descriptor(), state.is_frozen()}));

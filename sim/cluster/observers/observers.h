@@ -11,6 +11,7 @@
 #include "sim/cluster/observers/downtime_checker.h"
 #include "sim/cluster/observers/index_checker.h"
 #include "sim/cluster/observers/lineage.h"
+#include "sim/cluster/observers/read_checker.h"
 
 namespace kahuna::sim {
 
@@ -71,6 +72,7 @@ class Observers {
   Lineage lineage_{partition::founding_descriptors(options_.groups)};
   raft::InvariantChecker invariants_;
   AppliedEntries applies_;
+  ReadChecker reads_{applies_};
   LogTimes log_times_{[this](size_t node) {
     return LogTimes::Clocks{world_.clock(nodes_.handle(node)).monotonic(world_.now()),
                             world_.fastest_clock()};

@@ -2,6 +2,7 @@
 // simulator checks its invariants through it; in production there is none.
 #pragma once
 
+#include "kahuna/node/api/reading.h"
 #include "kahuna/partition/state/state_machine.h"
 #include "kahuna/raft/replica.h"
 
@@ -16,6 +17,15 @@ class Observer {
   virtual void on_send(const raft::Replica& replica, const raft::Message& message) {
     (void)replica, (void)message;
   }
+  // A read has arrived, and waits for on_read_end(). `token` is unique within its partition.
+  virtual void on_read(const ReadRequest& request, uint64_t token) { (void)request, (void)token; }
+  // `state` answers the read; null: it has failed. A read that waits once more ends again.
+  virtual void on_read_end(PartitionId group, uint64_t token,
+                           const partition::StateMachine* state) {
+    (void)group, (void)token, (void)state;
+  }
+  // A follower forwards a read with that proof of its leader.
+  virtual void on_confirmation(const raft::Confirmation& confirmation) { (void)confirmation; }
   // `state` is the one after it.
   virtual void on_apply(NodeId node, PartitionId group, const raft::Entry& entry,
                         const partition::Reply& reply, const partition::StateMachine& state) = 0;
