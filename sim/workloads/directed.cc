@@ -11,7 +11,7 @@ namespace {
 
 // Requests succeed under these, unless a fault strikes.
 constexpr std::string_view kDirectedChoices =
-    "nodes=3|3|3|3|5 vacancies=0 groups=2|3|4 time=8s|12s|16s rate=60|100|150 clients=2|3|5 "
+    "nodes=3|3|5 vacancies=0 groups=1|2|3|4|8 time=8s|12s|16s rate=60|100|150 clients=2|3|5 "
     "processes=10 lulls=off timeout=3s|8s attempt-timeout=400ms|1s replace-every=5s secure=off "
     "value-bytes-max=40|200 in-flight-max=65536 unsent-bytes-max=16777216 sessions-spare=0 "
     "requests-max=65536 request-timeout-ms=10000 answer-bytes-max=16777216 "
@@ -68,7 +68,7 @@ constexpr std::array kDirectedFocuses{
                   .workloads = "rest grpc",
                   .steps = "watch",
                   .choices = "sign-of-life-timeouts=1 raft-pace-percent=30 storm-max-seconds=0 "
-                             "time=30s rate=10 clients=3|5 nodes=3 older-programs=0",
+                             "time=30s rate=10 clients=3|5 older-programs=0",
                   .faults = "cut-off"},
     DirectedFocus{"caches", 2, "usage", "evict+quota+backup", "evict+candidates+quota+usage_",
                   "older-programs=0 time=30s rate=30|100 fault.crash=on fault.crash.every=4s"},
@@ -81,7 +81,7 @@ constexpr std::array kDirectedFocuses{
                   .workloads = "bank append scripts locks leases watches counters models redis "
                                "etcd records contention usage",
                   .steps = "level+hand",
-                  .choices = "older-programs=1|2 upgrade-after=2s|5s time=4s rate=40 nodes=3"},
+                  .choices = "older-programs=1|2 upgrade-after=2s|5s time=4s rate=40"},
     DirectedFocus{
         .name = "damage",
         .percent = 3,
@@ -127,7 +127,7 @@ constexpr std::array kDirectedFocuses{
                   .workloads = "counters append expiry",
                   .steps = "snapshot_",
                   .points = "snapshot_",
-                  .choices = "groups=1 nodes=5 engine=memory keys=40 rate=150 time=15s "
+                  .choices = "groups=1|1|3 nodes=3|5|5 engine=memory keys=40 rate=150 time=15s "
                              "fault.isolate=on fault.isolate.every=700ms fault.span_max=1s "
                              "raft-pace-percent=15 log-keep-bytes=0 log-keep-entries=5 "
                              "flush-interval=200ms flush-bytes=4096 save-entries=1 "
@@ -135,13 +135,13 @@ constexpr std::array kDirectedFocuses{
                   .faults = "move-leader move-leader crash"},
     DirectedFocus{.name = "deposed-leaders",
                   .percent = 1,
-                  .workloads = "counters counters sequences",
+                  .workloads = "counters counters sequences snapshots append",
                   .steps = "read_",
-                  .choices = "mix.get=200 mix.set=60 keys=2 groups=1|2 nodes=3 clients=5 rate=100 "
+                  .choices = "mix.get=200 mix.set=60 keys=2 groups=1|2|4 clients=5 rate=100 "
                              "time=30s reads=quorum raft-pace-percent=15 attempt-timeout=200ms "
                              "fault.clock-freeze=on fault.clock-freeze.every=300ms "
-                             "fault.isolate.every=1s fault.span_max=3s fault.down_max=3",
-                  .faults = "isolate"},
+                             "fault.span_max=3s fault.down_max=3",
+                  .faults = "isolate isolate partition partition one-way bridge"},
     DirectedFocus{.name = "splits-merges",
                   .percent = 2,
                   .workloads = "ephemerals ephemerals locks sequences leases watches counters",
@@ -236,7 +236,7 @@ constexpr std::array kDirectedFocuses{
                   .steps = "ephemeral+hand_over",
                   .choices = "fault.clog=on fault.clog.every=150ms fault.clients_too=on "
                              "fault.span_max=1s attempt-timeout=400ms "
-                             "older-programs=0 protocol=native groups=1 rate=300 time=16s "
+                             "older-programs=0 protocol=native groups=1|1|3 rate=300 time=16s "
                              "fault.move-leader.every=150ms",
                   .faults = "move-leader"}};
 
@@ -264,6 +264,7 @@ std::span<const DirectedFocus> directed_focuses() {
 void preset_choices(const DirectedFocus& focus, Spec& spec, bool draws_faults) {
   preset_each(spec, kDirectedChoices);
   for (const Family* family : families()) spec.preset(std::string(family->name()), "0");
+  preset_each(spec, "snapshots=0|0|0|15");
   for (const std::string& name : one_or_two(focus.workloads, spec.stream("focus-workloads")))
     spec.preset(name, "100");
   if (!focus.steps.empty()) spec.preset("fault.aimed.steps", std::string(focus.steps));

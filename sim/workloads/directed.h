@@ -18,7 +18,8 @@ struct DirectedFocus {
   std::string_view choices = {};  // "KEY=VALUE|VALUE …": a run takes one value of each
   // A run takes one or two of these.
   std::string_view faults =
-      "crash crash power stop isolate pause reset move-leader move-leader repartition repartition";
+      "crash crash power stop isolate partition one-way bridge pause reset move-leader move-leader "
+      "move-leader repartition repartition repartition";
 };
 
 std::span<const DirectedFocus> directed_focuses();
