@@ -49,7 +49,9 @@ class SeriesFinder {
 
   // In the order of their first calls.
   std::vector<Series> take() {
-    std::erase_if(series_, [](const Series& each) { return each.calls.size() < (each.spans_a_write ? kRepeatsAcrossWritesMin : kRepeatsMin); });
+    std::erase_if(series_, [](const Series& each) {
+      return each.calls.size() < (each.spans_a_write ? kRepeatsAcrossWritesMin : kRepeatsMin);
+    });
     return std::move(series_);
   }
 
