@@ -40,7 +40,8 @@ Result<> check_floor(const node::Hello& peer) {
   return fail(ErrorCode::kVersion,
               "node '" + peer.name +
                   "' runs an earlier release, and this cluster has not reached level 12. Stop all "
-                  "nodes and start them with this program, or first finish an upgrade to 0.5.0");
+                  "nodes and start them with this program, or first finish an upgrade to 0.5.0. If "
+                  "all nodes have run 0.5.0, start it again here, and run 'kahuna level release'");
 }
 
 }  // namespace kahuna::migrations

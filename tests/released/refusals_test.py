@@ -87,6 +87,28 @@ class Refusals(unittest.TestCase):
         self.open(RELEASES["c04ad0b"])
         self.check_that_one_new_node_exits(LAST)
 
+    def test_new_nodes_join_0_5_0_only_at_its_level(self) -> None:
+        self.open(RELEASES["c04ad0b"])
+        old = OLD_PROGRAMS[LAST]
+        self.cluster.serve(self.cluster.nodes, old)
+
+        def verb(*words: str) -> str:
+            return str(run(old, *words, "--endpoints", self.cluster.nodes[0].address(), "--timeout=60s").stdout)
+
+        asking, added = self.cluster.add(), self.cluster.add()
+        added.founders = []
+        self.cluster.launch([asking], PROGRAM)
+        self.cluster.launch([added], PROGRAM, LAST, "--join", "wait")
+        added.await_log("event=waiting")
+        verb("members", "add", added.address())
+        for node in asking, added:
+            node.await_log("its cluster has level 11")
+        self.assertNotIn(asking.name, verb("members", "list"))
+        self.assertIn("level 11, held", verb("level"))
+        verb("level", "release")
+        for node in asking, added:
+            node.await_log("event=serving")
+
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory(prefix="kahuna-released-") as programs:

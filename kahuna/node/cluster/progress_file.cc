@@ -11,7 +11,7 @@ namespace {
 struct ProgressHead {
   uint32_t crc;
   uint16_t length;
-  uint8_t is_copy, unused;
+  uint8_t is_copy, holds_level;
   uint64_t sequence;
 };
 constexpr size_t kProgressSlotBytes = 4096, kProgressSlots = 4;
@@ -20,7 +20,8 @@ static_assert(sizeof(ProgressHead) + (BootCounters::kEntriesMax * sizeof(BootCou
 
 std::string encode_progress(const ProgressRecord& record) {
   std::string bytes = std::string(sizeof(ProgressHead), '\0') + record.counters.encode();
-  ProgressHead head{0, static_cast<uint16_t>(bytes.size()), record.is_copy, 0, record.sequence};
+  ProgressHead head{0, static_cast<uint16_t>(bytes.size()), record.is_copy, record.holds_level,
+                    record.sequence};
   std::memcpy(bytes.data(), &head, sizeof head);
   head.crc = crc32c(as_bytes(std::string_view(bytes).substr(sizeof head.crc)));
   std::memcpy(bytes.data(), &head, sizeof head);
@@ -48,7 +49,8 @@ ProgressRecord ProgressFile::parse(std::string_view bytes) {
     const std::string_view slot = bytes.substr(at, head.length);
     if (slot.size() < sizeof head || head.sequence <= newest.sequence) continue;
     if (head.crc != crc32c(as_bytes(slot.substr(sizeof head.crc)))) continue;
-    newest = {head.sequence, head.is_copy != 0, BootCounters::decode(slot.substr(sizeof head))};
+    newest = {head.sequence, head.is_copy != 0, BootCounters::decode(slot.substr(sizeof head)),
+              head.holds_level != 0};
   }
   return newest;
 }
@@ -57,6 +59,7 @@ ProgressRecord ProgressFile::load(Suspend s) {
   const auto file = open(s, disk_, kName, {});
   ProgressRecord record = file ? read_progress(s, **file) : ProgressRecord();
   sequence_ = record.sequence;
+  holds_level_ |= record.holds_level;
   return record;
 }
 
@@ -64,7 +67,7 @@ Result<bool> ProgressFile::store(Suspend s, const BootCounters& counters, bool i
   // A failed attempt may leave its record in a slot, so the next one takes a higher number.
   // Steps of 2 keep the parity, which selects the slots.
   const uint64_t sequence = sequence_ + 1 + (2 * attempts_++);
-  const std::string bytes = encode_progress({sequence, is_copy, counters});
+  const std::string bytes = encode_progress({sequence, is_copy, counters, holds_level_});
   if (!has_stored_) (void)remove(s, disk_, kNewProgressFile);
   const auto file = open(s, disk_, has_stored_ ? kName : kNewProgressFile,
                          {.create = !has_stored_, .write = true});

@@ -43,6 +43,9 @@ class ProgressKeeper {
   // Only marks it, before the replicas run.
   void mark_if_disproved(Suspend s, const BootCounters& theirs);
   bool is_copy() const { return is_copy_; }
+  // The directory keeps a request for a hold. open() adds that of an earlier boot.
+  bool holds_level() const { return file_.holds_level(); }
+  void set_holds_level(bool holds) { file_.set_holds_level(holds); }
 
  private:
   void wake();

@@ -94,6 +94,18 @@ void Bootstrap::offer_founding(Dialer& dialer) {
   dialers_.flush(dialer);
 }
 
+Result<> Bootstrap::check_level(const Hello& member) {
+  if (has_founding() || !context_.options.joins || is_level_checked_ || !member.founded ||
+      member.level > kOldestLiveLevel)
+    return {};
+  ASSIGN_OR_RETURN(const Address address, parse_address(member.address));
+  if (!joiner_)
+    joiner_ = std::make_unique<Joiner>(context_.host, static_cast<Joiner::Hooks&>(*this),
+                                       std::vector{address}, context_.options.cluster, "");
+  return fail(ErrorCode::kInUse, "node '" + context_.options.name +
+                                     "' first checks the cluster's level: " + joiner_->outcomes());
+}
+
 void Bootstrap::on_offer(const wire::PeerBatch& batch) {
   auto founding = decode_founding(as_bytes(view_of(batch.founding())));
   if (!founding) return;

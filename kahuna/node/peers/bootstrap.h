@@ -42,6 +42,9 @@ class Bootstrap final : private Joiner::Hooks {
   void on_answer(const Hello& hello) { cluster_exists_ |= hello.founded; }
   void consider_founding();
   void offer_founding(Dialer& dialer);
+  // A node that waits for `members add` takes no founding from 0.5.0 before it knows the level of
+  // that cluster (joiner.h). kInUse: it is finding out.
+  Result<> check_level(const Hello& member);
   void on_offer(const wire::PeerBatch& batch);
   // This founder's directory is empty, and the cluster that sent `refusal` exists without it.
   void join_existing_cluster(const Hello& refusal);
@@ -54,6 +57,8 @@ class Bootstrap final : private Joiner::Hooks {
   bool tolerates(const Hello& hello, const Error& mismatch) override {
     return other_clusters_.tolerates_at_join(hello, mismatch);
   }
+  bool is_new() const override { return !context_.is_founded(); }
+  void on_level_checked() override { is_level_checked_ = true; }
   void on_members_told(const std::vector<HelloMember>& members) override {
     addresses_.take_hints(members);
   }
@@ -69,7 +74,8 @@ class Bootstrap final : private Joiner::Hooks {
   OtherClusters& other_clusters_;
   std::unique_ptr<Joiner> joiner_;  // null unless joining
   bool cluster_exists_ = false;     // a founded peer has answered
-  bool founding_now_ = false;       // PeerHooks::found() was called
+  bool is_level_checked_ = false;
+  bool founding_now_ = false;  // PeerHooks::found() was called
 };
 
 }  // namespace kahuna::node

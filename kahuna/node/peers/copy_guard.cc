@@ -15,6 +15,7 @@ constexpr Duration kCopyShownFor = Duration::seconds(60);
 }  // namespace
 
 Result<> CopyGuard::check_own_directory(Suspend s, const Validator& validate_certificate) {
+  progress_.set_holds_level(context_.options.holds_level);
   RETURN_IF_ERROR(progress_.open(s, *context_.identity, context_.options.name));
   const RosterMember* self = members_.member(context_.self());
   // The copy of a cluster of one node is a cluster of its own.

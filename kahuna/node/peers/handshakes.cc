@@ -20,7 +20,7 @@ Hello PeerHandshakes::own_hello() const {
   h.wall = context_.host.clock->wall();
   h.address = to_string(advertised());
   h.roster_revision = roster().revision;
-  h.holds_level = context_.options.holds_level;
+  h.holds_level = context_.options.holds_level || parts_.copies.progress().holds_level();
   h.progress = parts_.copies.progress().published().summary(h.node).encode();
   if (!context_.is_founded()) return h;
   h.founded = true;
@@ -92,6 +92,7 @@ Result<> PeerHandshakes::admit_from(const Hello& hello, const Dialer* dialer) {
     if (valid.error().code == ErrorCode::kVersion) parts_.releases.report(hello, valid.error());
     return valid;
   }
+  RETURN_IF_ERROR(parts_.bootstrap.check_level(hello));
   return parts_.copies.admit(hello, dialer);
 }
 

@@ -1,5 +1,6 @@
 #include "kahuna/node/peers/joiner.h"
 
+#include "kahuna/text/json.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 #include "schemas/tables.h"
@@ -29,7 +30,7 @@ std::string Joiner::outcomes() const {
 }
 
 void Joiner::connect() {
-  greeted_ = false;
+  awaited_ = Awaited::kHello;
   host_.network->connect(
       addresses_[next_], kConnectTimeout,
       lifetime_.guard([this](Result<std::unique_ptr<Stream>> stream) {
@@ -59,8 +60,10 @@ void Joiner::try_another(std::string why) {
 }
 
 void Joiner::on_frame(codec::FrameConnection&, codec::FrameKind kind, ByteView payload) {
-  if (!greeted_ && kind == codec::FrameKind::kHello) return on_hello(payload);
-  if (greeted_ && kind == codec::FrameKind::kResponse) return on_response(payload);
+  if (awaited_ == Awaited::kHello && kind == codec::FrameKind::kHello) return on_hello(payload);
+  if (awaited_ == Awaited::kStatus && kind == codec::FrameKind::kResponse) return on_status(payload);
+  if (awaited_ == Awaited::kAdmission && kind == codec::FrameKind::kResponse)
+    return on_response(payload);
   try_another(kStrangeAnswer);
 }
 
@@ -88,18 +91,46 @@ void Joiner::on_hello(ByteView payload) {
   if (!hello->refused.empty()) return try_another("it refuses: " + hello->refused);
   if (!hello->cluster) return try_another("the node there is in no cluster itself, or not yet");
   if (cluster_) hooks_.on_members_told(hello->members);
+  if (hello->level > kOldestLiveLevel || !hooks_.is_new()) return send_request();
+  awaited_ = Awaited::kStatus;
+  flatbuffers::FlatBufferBuilder b;
+  wire::RequestBuilder request(b);
+  request.add_id(1);
+  request.add_kind(wire::RequestKind::Status);
+  request.add_timeout_us(static_cast<uint64_t>(kAnswerTimeout.micros()));
+  b.Finish(request.Finish());
+  (void)connection_->send(codec::FrameKind::kRequest,
+                          {reinterpret_cast<const std::byte*>(b.GetBufferPointer()), b.GetSize()});
+}
+
+void Joiner::on_status(ByteView payload) {
+  const wire::Response* response = decode_response(payload);
+  if (!response) return try_another(kStrangeAnswer);
+  if (!response->status()) return try_another(flatbuffers::GetString(response->text()));
+  const Result<text::Json> status = text::parse_json(response->status()->string_view());
+  if (!status) return try_another(kStrangeAnswer);
+  const std::string& level = (*status)["level"].text;
+  if (std::strtoull(level.c_str(), nullptr, 10) < kOldestLiveLevel.value())
+    return try_another("its cluster has level " + level +
+                       ", and this program needs 12; finish the upgrade to 0.5.0, and run "
+                       "'kahuna level release' if the level is held");
+  send_request();
+}
+
+void Joiner::send_request() {
+  hooks_.on_level_checked();
   if (wish_.empty()) {
     connection_.reset();
     timer_.cancel();
     return;
   }
-  greeted_ = true;
+  awaited_ = Awaited::kAdmission;
   flatbuffers::FlatBufferBuilder b;
   auto key = b.CreateVector(reinterpret_cast<const uint8_t*>(wish_.data()), wish_.size());
   const auto value = bytes_in(b, is_founder_ ? kFounderJoins : "");
   wire::RequestBuilder request(b);
   request.add_value(value);
-  request.add_id(1);
+  request.add_id(2);
   request.add_kind(wire::RequestKind::Members);
   request.add_key(key);
   const OperationId id = ids_.next(hooks_.watermark());

@@ -3,6 +3,9 @@
 // asking until they have: whoever answered may have lost it again.
 //
 // A node that belongs to a cluster already only makes sure that it is that one.
+//
+// A node of 0.5.0 may belong to a cluster below this program's floor (kahuna/migrations/full_stop.h),
+// and its handshake does not tell. So the joiner reads its status first.
 #pragma once
 
 #include <memory>
@@ -31,6 +34,10 @@ class Joiner final : public codec::FrameConnection::Owner {
     virtual void on_join_refused(Error error) = 0;
     // A node of another cluster has answered. True: the joiner tries the next address.
     virtual bool tolerates(const Hello& /*hello*/, const Error& /*mismatch*/) { return false; }
+    // False: the node is a member already.
+    virtual bool is_new() const { return true; }
+    // The cluster has the floor.
+    virtual void on_level_checked() {}
     // A node of the cluster says who its members are, and where.
     virtual void on_members_told(const std::vector<HelloMember>& members) { (void)members; }
   };
@@ -55,6 +62,8 @@ class Joiner final : public codec::FrameConnection::Owner {
  private:
   void connect();
   void on_hello(ByteView payload);
+  void on_status(ByteView payload);
+  void send_request();
   void on_response(ByteView payload);
   void again(Duration wait);
   void try_another(std::string why);
@@ -71,7 +80,8 @@ class Joiner final : public codec::FrameConnection::Owner {
   std::vector<std::string> outcomes_;  // of as many; "": not asked yet
   Backoff back_off_{kBackOffMin, kBackOffMax};
   std::unique_ptr<codec::FrameConnection> connection_;
-  bool greeted_ = false;
+  enum class Awaited : uint8_t { kHello, kStatus, kAdmission };
+  Awaited awaited_ = Awaited::kHello;
   Timer timer_{*host_.clock};
   Lifetime lifetime_;
 };

@@ -36,7 +36,8 @@ Result<> Peers::check_releases(Suspend s, const journal::Options& journal) {
 
 Result<> Peers::open(Suspend suspend) {
   const Founding& founding = *context_.identity->founding();
-  registry_.set_wants_hold(context_.self(), context_.options.holds_level);
+  registry_.set_wants_hold(context_.self(),
+                           context_.options.holds_level || copies_.progress().holds_level());
   registry_.open(context_.self(), context_.identity->boots(), encode_founding(founding),
                  founding.level, context_.options.limits.level_max);
   releases_.open(suspend);
@@ -65,6 +66,7 @@ void Peers::on_meta_applied() {
 
 void Peers::probe_peers() {
   for (auto& dialer : dialers_.all()) dialer->probe(), dialer->requests->probe();
+  if (level() >= context_.options.limits.level_max) copies_.progress().set_holds_level(false);
   copies_.progress().on_interval();
   updates_.resend_member_list();
   health_.send_health();
