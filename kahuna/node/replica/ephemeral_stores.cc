@@ -125,12 +125,15 @@ void EphemeralStores::report_old_intents() {
 
 // The first entry of a term records whether the previous leader's store is lost.
 void EphemeralStores::begin(Group& group, EphemeralBegin how) {
-  own(group).begins = now();
+  const std::optional<Time> earlier = std::exchange(own(group).begins, now());
   partition::Command begin{.kind = partition::kEphemeralBegin,
                            .body = partition::ephemeral_begin(how)};
-  if (auto proposed = proposer_.propose(group, std::move(begin), groups_.next_own_token());
-      !proposed)
-    close(group, proposed.error());
+  const auto proposed = proposer_.propose(group, std::move(begin), groups_.next_own_token());
+  if (proposed) return;
+  if (!earlier) return close(group, proposed.error());
+  // The earlier entry may still open the store, so the leader must go on waiting for it (EPH4).
+  own(group).begins = earlier;
+  fail_waiting(group, proposed.error());
 }
 
 void EphemeralStores::on_applied(Group& group, Index applied) {
