@@ -39,7 +39,7 @@ class RecordedCluster(Cluster):
         """Starts `program`, which has at least the features of `release`. Does not wait."""
         self.program, self._release = program, release
         for node in nodes:
-            node.program, node.ports = program, self._all_ports[node]
+            node.program, node.ports = program, self._all_ports.setdefault(node, node.ports)
             node.flags = ["--loops", 2, "--scrub-mib-per-second", 1000]
             if release.has_features:
                 node.flags += ["--balance", "off", "--etcd-history", 0, "--etcd-port-offset", self.nodes.index(node)]

@@ -110,11 +110,14 @@ void Joiner::on_status(ByteView payload) {
   const Result<text::Json> status = text::parse_json(response->status()->string_view());
   if (!status) return try_another(kStrangeAnswer);
   const std::string& level = (*status)["level"].text;
-  if (std::strtoull(level.c_str(), nullptr, 10) < kOldestLiveLevel.value())
-    return try_another("its cluster has level " + level +
-                       ", and this program needs 12; finish the upgrade to 0.5.0, and run "
-                       "'kahuna level release' if the level is held");
-  send_request();
+  if (std::strtoull(level.c_str(), nullptr, 10) >= kOldestLiveLevel.value()) return send_request();
+  // 'members add' has made this node a member, and the level waits for every member.
+  const std::string_view first =
+      wish_.empty() ? "take this node out with 'kahuna members remove', empty its data directory, "
+                    : "";
+  try_another("its cluster has level " + level + ", and this program needs 12; " +
+              std::string(first) +
+              "finish the upgrade to 0.5.0, and run 'kahuna level release' if the level is held");
 }
 
 void Joiner::send_request() {
