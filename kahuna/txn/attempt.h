@@ -177,7 +177,7 @@ class Attempt {
   // Sets the `events` (schemas/keys.fbs) of a key that it has written.
   void set_events(std::string_view key, std::string events);
 
-  // The writes so far keep revisions of their own if their keys are written again. Needs level 10.
+  // The writes so far keep revisions of their own if their keys are written again.
   void keep_writes();
   bool writes(std::string_view key) const;
 

@@ -32,7 +32,7 @@ struct CommitPieces {
   size_t writes = 0;
   // Each returns a txn::Transaction. next(): empty after the last piece.
   std::function<std::string(const Upload&)> next;
-  // Null: the whole transaction, for ephemeral keys and for a cluster below level 11.
+  // Null: the whole transaction, for ephemeral keys.
   std::function<std::string(const Upload*)> commit;
 };
 

@@ -45,11 +45,10 @@ TEST(HealthConditions, AWarningLeavesTheNodeReady) {
             "disk_nearly_full loop_late clock_wrong");
 }
 
-TEST(HealthConditions, AreReadFromTheStatusOfAnyVersion) {
+TEST(HealthConditions, AreReadFromAStatus) {
   const std::string listed = conditions_json(conditions_of({.is_disk_full = true}));
-  for (const std::string& status :
-       {R"({"conditions":)" + listed + "}", std::string(R"({"serving":true,"disk_full":true})")})
-    EXPECT_EQ(conditions_json(conditions_in(*text::parse_json(status))), listed);
+  const std::string status = R"({"conditions":)" + listed + "}";
+  EXPECT_EQ(conditions_json(conditions_in(*text::parse_json(status))), listed);
 }
 
 TEST(HealthConditions, ANodeThatCatchesUpIsReadyOnlyAsTheLastResort) {

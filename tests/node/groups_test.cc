@@ -149,7 +149,9 @@ class GroupsTest : public testing::Test, public Groups::Hooks {
   void publish(ReplicaEvent event) override {
     EXPECT_FALSE(std::holds_alternative<StorageFailed>(event));
   }
-  void request_timestamp(uint64_t question, bool) override { questions_.push_back(question); }
+  void request_timestamp(uint64_t question, bool after_election) override {
+    if (after_election) questions_.push_back(question);
+  }
 
   ManualHost turns_;
   QuickJournal journal_;

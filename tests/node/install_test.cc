@@ -137,6 +137,13 @@ class InstallTest : public testing::Test {
       if (reply) last_ = *reply;
     }
     void on_read(Token, Result<>) override {}
+    void request_timestamp(uint64_t request, bool after_election) override {
+      if (!after_election) return;
+      test_.turns_.post([this, request, asking = groups_.get()] {
+        const Timestamp issued(kTimelineBegins.value() + (++test_.timestamps_ << 16));
+        if (groups_.get() == asking) groups_->proposer().on_timestamp(request, issued);
+      });
+    }
     void on_transfer(Token, Result<> moved) override { moved_ = std::move(moved); }
     void publish(ReplicaEvent event) override {
       if (const auto* failed = std::get_if<StorageFailed>(&event)) ADD_FAILURE() << failed->reason.text;
@@ -222,6 +229,7 @@ class InstallTest : public testing::Test {
   std::vector<std::unique_ptr<Node>> nodes_;
   // Sees every part that is sent, and may change it; false: it is lost.
   std::function<bool(SnapshotPart&)> on_part;
+  uint64_t timestamps_ = 0;
   uint64_t parts_ = 0;
   std::set<uint64_t> streams_;
   std::vector<SnapshotReply> replies_;

@@ -90,7 +90,7 @@ TEST_F(AddTest, NeedsItsBody) {
 }
 
 // What a partition writes before the level rises is as the first release reads it.
-TEST(SemanticLevels, DecideTheFormatOfRows) {
+TEST(SemanticLevels, OldEntriesGetRowsOfTheNewestFormats) {
   TestReplica replica;
   auto formats = [&] {
     std::string all;
@@ -100,10 +100,10 @@ TEST(SemanticLevels, DecideTheFormatOfRows) {
     return all;
   };
   replica.apply(set_command("k", "a", 1));
-  EXPECT_EQ(formats(), "12");
+  EXPECT_EQ(formats(), "24");
   replica.stage(set_command("k", "b", 2), LogTime(), SemanticLevel(3));
   replica.write();
-  EXPECT_EQ(formats(), "1231") << "operations of both, state, descriptor";
+  EXPECT_EQ(formats(), "2241") << "two rows of operations, state, descriptor";
   replica.reopen();
   EXPECT_EQ(replica.machine().level(), SemanticLevel(3));
   EXPECT_TRUE(replica.stage(set_command("k", "b", 2)).replayed);

@@ -94,7 +94,6 @@ class Directories(RecordingTest):
         return bool(sum(each["compared"] for each in nodes) == len(self.cluster.json("partitions")["partitions"]))
 
 
-@unittest.skipUnless(RELEASE.has_features, "the release has no backups and exports")
 class Copies(RecordingTest):
     def setUp(self) -> None:
         super().setUp()
@@ -195,6 +194,9 @@ class WritesInFlight(RecordingTest):
                 del lost[name]
                 self.assertRaisesRegex(AssertionError, "neither", expected.check, lost)
 
+
+if not RELEASE.has_features:  # it has no backups and exports
+    del Copies
 
 if __name__ == "__main__":
     unittest.main()

@@ -138,7 +138,10 @@ TEST(PlanFile, LeavingOperationsOutShiftsNoOther) {
     std::map<uint64_t, std::string> operations;
     for (const Operation& operation : report.history.operations())
       if (operation.arrival != kNoArrival)
-        operations[operation.arrival] = report.history.text(operation.key) + " " +
+        operations[operation.arrival] = (operation.is_transaction()  // it has no key of its own
+                                             ? "transaction"
+                                             : report.history.text(operation.key)) +
+                                        " " +
                                         std::to_string(int(operation.function)) + " " +
                                         std::to_string(operation.value) + " " +
                                         std::to_string(operation.invoked_at.nanos());
