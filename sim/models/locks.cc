@@ -94,6 +94,7 @@ class LockModel {
         holding = &range;
     if (!holding || holding->voters.empty()) return;
     const std::string& node = holding->voters[test_.random().below(holding->voters.size())];
+    SOMETIMES(sim_model_pins_a_leader);
     const auto moved = test_.attempt<void>("move the leader to " + node, [&](auto done) {
       test_.client().move_leader(holding->id, node, std::move(done));
     });
@@ -227,15 +228,7 @@ class LockModel {
       return std::ranges::count(info().holders, owner, &client::LockHolder::owner) > 0;
     });
     holders_.erase(owner);
-    // A read hides the holder before the log has ended its hold, and a new leader's time is earlier.
-    if (!waiters_.empty()) return;
-    if (test_.is_healed() && test_.random().chance(1, 2)) {
-      test_.assume_calm();
-      return renew(owner, test_.draw_long_ttl());
-    }
-    test_.call<bool>("unlock the expired owner=" + owner, [&](auto done) {
-      client::unlock(test_.client(), name_, owner, std::move(done));
-    });
+    if (waiters_.empty()) renew(owner, test_.draw_long_ttl());
   }
 
   // With the token of a holder, of the newest hold, or of one just before or after it.

@@ -272,8 +272,8 @@ Result<Answer> read_lock(StateMachine& state, const Query& query) {
     holders = read_holders(found->value);
     answer.revision = found->revision;
   }
-  // The leader will soon log their expiry.
-  std::erase_if(holders, [&](const Holder& each) { return query.now > each.deadline; });
+  // Only the log's time ends a hold. A renewal with an earlier time than the read may be on its way.
+  std::erase_if(holders, [&](const Holder& each) { return state.log_time() > each.deadline; });
   answer.body = write_holders(holders, query.now, query.waiting);
   return answer;
 }
