@@ -217,7 +217,10 @@ Result<Outcome> Workspace::set(const Command& command, const std::string& key,
         return fail(ErrorCode::kInvalid,
                     "Invalid SET CMPREV expression: expected an integer, found " +
                         std::string(name_of(wanted.type())));
-      holds = holds && seen.revision == wanted.integer() && (seen.exists || !seen.is_expired);
+      // An ephemeral store does not tell an expired key from one that was never written.
+      const bool is_gone = !seen.exists && seen.is_expired;
+      holds = holds && (is_gone ? command.ephemeral && wanted.integer() == -1
+                                : seen.revision == wanted.integer());
     }
     if (!holds) {
       Outcome unchanged = outcome_of(Kind::kNotSet, key, seen.revision);

@@ -29,6 +29,7 @@ Result<Answer> read_version(StateMachine& state, const Query& query) {
       newest.version = newest.record->version;
     } else {
       ASSIGN_OR_RETURN(const auto seen, state.seen(position_of(query.key), query.at));
+      if (!seen.version && seen.is_expired) return newest;  // an unknown ephemeral key
       newest.revision = seen.revision;
       newest.version = seen.version;
       newest.is_expired = seen.is_expired;

@@ -7,6 +7,7 @@
 
 #include "kahuna/partition/format/prefix_ranges.h"
 #include "kahuna/partition/format/retention_rules.h"
+#include "kahuna/partition/indexes/forgotten_names.h"
 #include "kahuna/partition/indexes/tombstones.h"
 #include "kahuna/partition/state/due_keys.h"
 #include "kahuna/partition/state/kept_history.h"
@@ -164,6 +165,14 @@ Result<StateMachine::Seen> StateMachine::seen(const std::string& position, Times
 }
 
 StateMachine::Seen StateMachine::State::seen(std::string_view position, const Head& head) const {
+  // An ephemeral store begins an unknown key above the revisions that it may have lost. A
+  // transaction counts on from the revision that it reads, so the key looks like an expired one.
+  if (limits.forgotten_names && head.revision.value() < 0) {
+    const ForgottenNames& names = *limits.forgotten_names;
+    const Revision next = names.is_complete() ? names.next_revision(position) : first_token;
+    const Revision last(next.value() - 1);
+    return {last, {}, false, identity_of_absent(last), last.value() >= 0};
+  }
   return {head.revision, head.version, head.alive,
           head.alive ? identity_of(head.version, head.fields.deadline, merges.shifts.at(position))
                      : identity_of_absent(head.revision),
