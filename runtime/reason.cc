@@ -29,6 +29,7 @@ std::string_view name_of(Reason reason) {
     case Reason::kUnknownField: return "unknown-field";
     case Reason::kLocked: return "locked";
     case Reason::kWrongType: return "wrong-type";
+    case Reason::kStoreLost: return "store-lost";
   }
   return {};
 }

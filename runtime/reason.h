@@ -35,6 +35,7 @@ enum class Reason : uint8_t {
   kUnknownField = 22,            // the node is too old for a field of kahuna.v1
   kLocked = 23,                  // a transaction has locked the key, and the write does not wait
   kWrongType = 24,               // the key is a collection or a large string of Redis
+  kStoreLost = 25,               // earlier attempts were lost with the ephemeral store
 };
 
 // kLeaseEnded is "lease-ended". Empty for kNone, and for the numbers of later versions.

@@ -203,6 +203,9 @@ func (o *operation) attempt(call context.Context, reply response, timeout time.D
 	if watermark, wrong := strconv.ParseInt(first(trailer, "kahuna-watermark"), 10, 64); wrong == nil && o.reason != ReasonOtherCluster {
 		c.observe(watermark)
 	}
+	if o.reason == reasonStoreLost { // nothing is left of an earlier attempt
+		o.inDoubt = false
+	}
 	switch outcome := first(trailer, "kahuna-outcome"); {
 	case outcome == "id-too-old" && !o.inDoubt && o.idField != nil:
 		o.renewID()

@@ -12,6 +12,9 @@ import (
 // Reason tells errors of one kind apart. docs/reference/api.md lists all reasons, and later servers may add some.
 type Reason string
 
+// The client repeats such a request under a new id.
+const reasonStoreLost Reason = "store-lost"
+
 // The reasons on which programs usually act.
 const (
 	ReasonLeaseEnded        Reason = "lease-ended"

@@ -604,6 +604,7 @@ void Dispatcher::attempt_failed(Operation& operation, const wire::Response& resp
   std::string text = response.text() ? response.text()->str() : std::string(name_of(code));
   const Reason reason = reason_or_of_text(Reason{response.reason()}, text);
   if (text.size() > kErrorTextBytesMax) text.resize(kErrorTextBytesMax);
+  if (reason == Reason::kStoreLost) operation.maybe_executed = false;
   const Next next = judge(operation, code);
   if (next == Next::kFinish || operation.asks_a_node()) {
     const bool known = response.error() <= static_cast<uint8_t>(ErrorCode::kDenied);

@@ -303,6 +303,28 @@ TEST_F(EphemeralTest, PassesOnTheNewestRepliesAndRefusesTheRetriesOfOthers) {
   EXPECT_EQ(get("k"), "v");
 }
 
+TEST_F(EphemeralTest, RefusesALateCopyOfAWriteFromBeforeALoss) {
+  begin(size_t{8} << 20, /*losses=*/1);
+  store_->refuse_earlier_operations(Watermark(40));
+  const partition::Reply refusal = retry(1, "k");
+  EXPECT_EQ(refusal.outcome, partition::Outcome::kTooOld);
+  EXPECT_EQ(refusal.body, "store-lost");
+  birth_ = refusal.stamp;
+  EXPECT_GE(put("k", "new"), 0);
+  begin(size_t{8} << 20, 1, parts_of(*store_, {}));
+  EXPECT_EQ(retry(9, "k").outcome, partition::Outcome::kTooOld);
+  EXPECT_EQ(get("k"), "new");
+}
+
+// A script or a session reports the revision that it has read, plus one.
+TEST_F(EphemeralTest, ATransactionCountsOnFromTheRevisionsOfALostStore) {
+  begin(size_t{8} << 20, /*losses=*/1);
+  const auto read =
+      store_->serve({.query = {.kind = partition::kTxnRead, .key = "k"}, .ephemeral = true});
+  ASSERT_TRUE(read && !read->record);
+  EXPECT_EQ(put("k", "v"), read->revision.value() + 1);
+}
+
 TEST_F(EphemeralTest, LoadsAndFreesInSteps) {
   begin(size_t{64} << 20);
   for (int i = 0; i < 10'000; ++i) put("k" + std::to_string(i), "v");

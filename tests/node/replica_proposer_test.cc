@@ -87,5 +87,26 @@ TEST_F(ProposerAlone, BeginsAnEphemeralStoreOnlyAfterItsLogIsApplied) {
   EXPECT_FALSE(begins());
 }
 
+// Otherwise a hand-over could begin, and the first entry would consume the logged store meanwhile.
+TEST_F(ProposerAlone, WaitsForTheEntryOfAnEphemeralStoreAlthoughItsRepeatIsRefused) {
+  ASSERT_TRUE(proposer.propose(group, put(1), 1));
+  proposer.on_timestamp(timestamp_requests.at(0), kIssued);
+  step();
+  for (const raft::Entry& entry : committed) ASSERT_TRUE(group.state.apply(entry));
+  EphemeralMemory memory(size_t{1} << 20);
+  EphemeralStores stores(turns.host(), table, options, memory, proposer);
+  std::vector<ErrorCode> errors;
+  const auto ask = [&] {
+    stores.serve({.partition = group.id, .ephemeral = true},
+                 [&](const Result<ReadAnswer>& answer) { errors.push_back(answer.error().code); });
+  };
+  ask();
+  turns.advance(options.raft.election_timeout_max * 2);
+  admission = fail(ErrorCode::kNoSpace, "full");
+  ask();
+  EXPECT_EQ(errors, std::vector(2, ErrorCode::kNoSpace));
+  EXPECT_TRUE(group.leadership->ephemeral->is_opening());
+}
+
 }  // namespace
 }  // namespace kahuna::node

@@ -24,6 +24,7 @@ export const REASONS = {
   22: 'unknown-field',
   23: 'locked',
   24: 'wrong-type',
+  25: 'store-lost',
 } as const;
 
 export type Reason = (typeof REASONS)[keyof typeof REASONS];

@@ -27,6 +27,7 @@ Failure::Failure(Error error)
       is_id_too_old(error.code == ErrorCode::kTooOld) {
   // That reason promises that nothing was done.
   if (code == Code::kUnknown && reason == Reason::kQueueTimeout) reason = Reason::kNone;
+  if (reason == Reason::kStoreLost) return;
   if (is_id_too_old)
     text =
         "outcome unknown: the watermark of the request id is too old for the cluster to remember "

@@ -177,11 +177,30 @@ bool Ephemeral::free_some() {
 
 // --- requests ---
 
+void Ephemeral::refuse_earlier_operations(Watermark known) {
+  // The lost leader may have executed so many writes since this node has last heard from it.
+  constexpr uint64_t kUnheardWritesMax = uint64_t{1} << 24;
+  lost_below_ = Watermark(known.value() + kUnheardWritesMax);
+  state_.raise_floor(lost_below_);
+}
+
+// A refusal with a body says that no earlier attempt has left a trace (routing/requests.h).
+Result<ReadAnswer> Ephemeral::with_cause(Result<ReadAnswer> answer, const OperationId& id) const {
+  if (answer && answer->reply->outcome == partition::Outcome::kTooOld && id.birth < lost_below_) {
+    SOMETIMES(ephemeral_write_predates_a_loss);
+    answer->reply->body = name_of(Reason::kStoreLost);
+  }
+  return answer;
+}
+
 Result<ReadAnswer> Ephemeral::serve(const ReadRequest& request) {
   expire_for(request);
   if (FAULT_POINT(ephemeral_keys_are_forgotten_early)) evict(deleted_keys(uses_));
-  if (request.script) return run(*request.script);
-  if (request.command) return write(*request.command);
+  if (request.script) return with_cause(run(*request.script), request.script->operation);
+  // A step of a commit over several partitions has left traces in the other ones.
+  if (request.command && partition::properties_of(request.command->kind).is_of_nodes)
+    return write(*request.command);
+  if (request.command) return with_cause(write(*request.command), request.command->operation);
   uses_.touch(partition::position_of(request.query.key));
   partition::Query query = request.query;
   query.now = log_time_();

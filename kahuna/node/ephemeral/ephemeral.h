@@ -12,7 +12,9 @@
 //        names is complete (partition/indexes/forgotten_names.h), and otherwise above all of them. A lost store or full
 //        memory discards the table;
 //   EPH6 an intent (../transactions/ephemeral_commit.h) counts against the memory. Neither it nor its key is evicted,
-//        and the successor takes both over.
+//        and the successor takes both over;
+//   EPH7 the replies are lost with a store. So its successor refuses every operation from before the loss: a late copy
+//        of an acknowledged delete would otherwise remove a newer value. A client that still waits takes a new id.
 #pragma once
 
 #include <cstdint>
@@ -50,6 +52,8 @@ class Ephemeral {
   // One step of freeing the memory, after which the store serves no more. True: little is left.
   bool free_some();
 
+  // For a store that begins empty after a loss (EPH7). `known` is the highest watermark of its node.
+  void refuse_earlier_operations(Watermark known);
   Result<ReadAnswer> serve(const ReadRequest& request);
   void set_level(SemanticLevel level) { level_ = level; }
   void set_token_floor(Revision floor) { state_.share_token_floor(floor); }
@@ -73,6 +77,7 @@ class Ephemeral {
   void close();
   Result<partition::Reply> apply(const partition::Command& command);
   Result<> make_room(const partition::Command* command);
+  Result<ReadAnswer> with_cause(Result<ReadAnswer> answer, const OperationId& id) const;
   Result<ReadAnswer> write(const partition::Command& command);
   Result<ReadAnswer> run(const ScriptTurn& script);
   void evict(const std::vector<std::string>& positions);
@@ -99,6 +104,7 @@ class Ephemeral {
   const std::function<LogTime()> log_time_;
   const std::function<void(std::string)> ended_;
   Index last_;
+  Watermark lost_below_;  // only a lost store can have executed an operation that was born below it
   Timer timer_{*host_.clock};
   KeyUses uses_;
 };

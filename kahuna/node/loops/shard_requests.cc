@@ -142,6 +142,7 @@ void Shard::on_read(Token token, Result<> granted) {
   if (!granted) return finish_read(token, fail(std::move(granted.error())));
   if (request.ephemeral)
     return groups_->serve_ephemeral(std::move(request), [this, token](Result<ReadAnswer> answer) {
+      if (answer && answer->reply) high_water_.observe({.stamp = answer->reply->stamp});
       finish_read(token, std::move(answer));
     });
   request.query.now = groups_->proposer().now(request.partition);

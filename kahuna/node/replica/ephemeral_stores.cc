@@ -151,6 +151,7 @@ void EphemeralStores::on_applied(Group& group, Index applied) {
     report_loss(group, "no earlier leader has passed on its ephemeral keys and locks");
   std::unique_ptr<Ephemeral> store = make_store(group, std::nullopt);
   while (!store->load()) continue;
+  if (group.state.ephemeral_losses() > 0) store->refuse_earlier_operations(proposer_.watermark());
   open(group, std::move(store));
 }
 

@@ -88,6 +88,7 @@ class Proposer {
 
   // The highest timestamp or version that this loop knows.
   Timestamp observed() const;
+  Watermark watermark() const;  // the highest that this node knows
   // A version above `last`, which is a shared one after a short wait. None: the group's waiting
   // writes are tried again after a new timestamp.
   std::optional<Timestamp> unique_version(Group& group, const UniqueVersions& versions,

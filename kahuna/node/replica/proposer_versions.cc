@@ -14,6 +14,10 @@ Timestamp Proposer::observed() const {
   return std::max(high_water_.version, hooks_.high_water().version);
 }
 
+Watermark Proposer::watermark() const {
+  return std::max(high_water_.stamp, hooks_.high_water().stamp);
+}
+
 // Meta's writes record the timeline, so they cannot wait for it.
 bool Proposer::has_unique_versions(const Group& group) {
   return group.leads() && group.id != kMetaPartition;

@@ -6,6 +6,7 @@
 
 #include "kahuna/partition/state/keyspaces.h"
 #include "kahuna/partition/state/kinds.h"
+#include "runtime/reason.h"
 #include "runtime/reason_texts.h"
 
 namespace kahuna::node {
@@ -72,9 +73,14 @@ Response response_of(partition::Reply&& reply) {
     case partition::Outcome::kNotSet: response.answer = Answer::kNotSet; break;
     case partition::Outcome::kNotFound: response.answer = Answer::kNotFound; break;
     case partition::Outcome::kTooOld:
-      response.error = {ErrorCode::kTooOld,
-                        "the request id is too old for this partition; whether an earlier attempt "
-                        "was executed is not known"};
+      response.error =
+          reply.body.empty()
+              ? Error(ErrorCode::kTooOld,
+                      "the request id is too old for this partition; whether an earlier attempt "
+                      "was executed is not known")
+              : Error(ErrorCode::kTooOld, Reason::kStoreLost,
+                      "the ephemeral keys were lost after this request began, with all that an "
+                      "earlier attempt has done; send the request again with a new id");
       break;
     case partition::Outcome::kRefused:
       response.error = {ErrorCode::kInvalid,

@@ -11,6 +11,7 @@ Result<> validate(const Request& request);
 // The further rules for a write, which its leader checks.
 Result<> validate_write(const partition::Command& command, size_t value_bytes_max);
 
+// A reply that is too old has a body if its operation predates the loss of an ephemeral store.
 Response response_of(partition::Reply&& reply);
 Response response_of(ReadAnswer&& answer, partition::CommandKind kind);
 // The highest version that the response shows.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kahuna/node/auth/rights.h"
+#include "kahuna/node/routing/requests.h"
 #include "kahuna/node/scripting/script_direct.h"
 #include "kahuna/node/scripting/turn/script_answer.h"
 #include "kahuna/node/scripting/turn/script_turn.h"
@@ -419,9 +420,7 @@ void Scripts::run_in_one_turn(const Shared& job, PartitionId target) {
         }
         if (reply.outcome == partition::Outcome::kOutOfRange) return job->done(split_meanwhile());
         if (reply.outcome == partition::Outcome::kTooOld)
-          return job->done(refused({ErrorCode::kTooOld,
-                                    "the request id is too old for this partition; whether an "
-                                    "earlier attempt was executed is not known"}));
+          return job->done(refused(response_of(std::move(reply)).error));
         Response response = script_answer(std::move(reply.body), reply.version, reply.replayed);
         response.provisional = reply.outcome == partition::Outcome::kNotSet;
         job->done(std::move(response));

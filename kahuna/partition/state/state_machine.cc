@@ -433,6 +433,10 @@ const Downtime& StateMachine::downtime() const {
 Revision StateMachine::token_floor() const {
   return state_->token_floor;
 }
+void StateMachine::raise_floor(Watermark floor) {
+  state_->floor = std::max(state_->floor, floor);
+  state_->last = std::max(state_->last, floor);
+}
 void StateMachine::share_token_floor(Revision floor) {
   state_->token_floor = floor;
 }

@@ -308,6 +308,8 @@ class StateMachine {
   Revision token_floor() const;  // token_floor.h
   // Gives an ephemeral store the token floor of its partition.
   void share_token_floor(Revision floor);
+  // An ephemeral store refuses the operations that were born below `floor` as too old.
+  void raise_floor(Watermark floor);
   // The highest of all commands applied: rows are written in the format of that level, so that
   // every member can read them.
   SemanticLevel level() const;

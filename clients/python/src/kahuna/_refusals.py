@@ -25,6 +25,8 @@ def check_refusal(request: Request, refusal: Response) -> None:
     code = refusal.error
     if code == Code.UNKNOWN or code > max(Code):  # a newer code may mean anything
         request.again = request.kind not in READS
+    if reason_of(refusal) == "store-lost":  # nothing is left of an earlier attempt
+        request.again = False
     if code not in _TRANSIENT or (code == Code.TOO_OLD and request.again):
         text = to_text(refusal.text) or f"error {code}"
         raise _ERRORS.get(code, KahunaError)(text, reason=reason_of(refusal))

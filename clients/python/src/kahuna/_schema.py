@@ -29,6 +29,7 @@ REASONS = {
     22: "unknown-field",
     23: "locked",
     24: "wrong-type",
+    25: "store-lost",
 }
 
 
