@@ -176,7 +176,8 @@ kahuna_command_test(report COMMAND report/run ${server} LABELS sim report WAITS 
 kahuna_command_test(check COMMAND check/run ${server} LABELS sim check)
 kahuna_command_test(stopped_minimiser COMMAND sim_judge/stopped_minimiser ${server} LABELS sim COVERS sim/cli)
 # The twins check the first 60 seeds.
-kahuna_sim_test(sim_campaign sim --seeds 61..400 SECONDS 300)
+kahuna_sim_test(sim_campaign sim --seeds 61..400 --coverage SECONDS 300)
+set_tests_properties(sim_campaign PROPERTIES FAIL_REGULAR_EXPRESSION "NEVER probe call:[^r]")  # sim/cli/public_calls.h
 kahuna_sim_test(sim_twins sim --twin --seeds 1..60 SECONDS 100)
 # More seeds than tests/sim_judge gives each scenario.
 foreach(scenario store-partial-rot store-read-errors disk-full-shutdown)
@@ -184,7 +185,8 @@ foreach(scenario store-partial-rot store-read-errors disk-full-shutdown)
 endforeach()
 kahuna_sim_test(sim_etcd sim --workload etcd --seeds 1..40 --jobs 1 COVERS kahuna/gateway/etcd kahuna/keyspace sim/etcd)
 kahuna_sim_test(sim_etcd_twins sim --workload etcd --twin --seeds 1..4 --jobs 1 --spec repartitions=on COVERS sim/etcd)
-kahuna_sim_test(sim_redis sim --workload redis --seeds 1..40 --jobs 1 ${redis} sim/frontends)
+kahuna_sim_test(sim_redis sim --workload redis --seeds 1..40 --jobs 1 --coverage ${redis} sim/frontends)
+set_tests_properties(sim_redis PROPERTIES FAIL_REGULAR_EXPRESSION "NEVER probe call:redis")
 kahuna_sim_test(sim_redis_twins sim --workload redis --twin --seeds 1..4 --jobs 1 COVERS sim/frontends)
 kahuna_sim_test(sim_records sim --workload records --twin --seeds 1..12 --time 8s --jobs 1 COVERS kahuna/txn sim/records)
 kahuna_sim_test(sim_contention sim --workload contention --twin --seeds 1..4 --time 8s --jobs 1 COVERS kahuna/txn sim/contention)

@@ -25,6 +25,7 @@ Result<> remove_other_journals(Suspend suspend, Host& host, const journal::Optio
     for (const std::string& file : files)
       RETURN_IF_ERROR(remove(suspend, *host.disk, name + "/" + file));
     RETURN_IF_ERROR(sync_dir(suspend, *host.disk, name));
+    SOMETIMES(journal_of_another_layout_is_gone);
     RETURN_IF_ERROR(remove(suspend, *host.disk, name));
   }
   return sync_dir(suspend, *host.disk, "");

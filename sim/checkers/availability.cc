@@ -33,6 +33,11 @@ struct Failure {
   bool is_refused_without_text() const {
     return is(Api::kHttp) && request.error.text.ends_with("answers with 503: ");
   }
+  // Nor why Kahuna for .NET refuses a write.
+  bool is_unexplained_write_refusal() const {
+    return says("InvalidInput") && (request.request.starts_with("/KeyValuer/TrySet") ||
+                                    request.request.starts_with("/KeyValuer/Commit"));
+  }
   // Nor why an outcome is unknown.
   bool hides_its_cause() const {
     return is(ErrorCode::kUnknown) && !has_lost_its_connection() &&
@@ -150,7 +155,10 @@ constexpr std::array kExemptions{
     Exemption{"no string",
               [](const Failure& f) { return f.is(Api::kHttp) && f.says("' is a collection"); }},
     Exemption{"leased source", [](const Failure& f) { return f.says("belongs to a lease"); }},
-    Exemption{"quota", [](const Failure& f) { return f.period.has_quotas && f.says("quota"); }},
+    Exemption{"quota",
+              [](const Failure& f) {
+                return f.period.has_quotas && (f.says("quota") || f.is_unexplained_write_refusal());
+              }},
     Exemption{"session lock", meets_the_lock_of_a_session},
     Exemption{"retention", is_beyond_retention},
     Exemption{"level",

@@ -4,11 +4,13 @@
 
 #include <algorithm>
 
+#include "sim/cli/public_calls.h"
 #include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {
 
+constexpr std::string_view kCall = "call:";  // before a row of public_calls.h
 constexpr std::string_view kProbeNames[] = {
 #include "sim/probe_names.inc"
 };
@@ -38,6 +40,7 @@ constexpr std::pair<std::string_view, std::string_view> kExemptProbes[] = {
 
 // Empty: it has none.
 std::string exemption_of(const std::string& probe) {
+  if (probe.starts_with(kCall)) return std::string(exemption_of_call(probe.substr(kCall.size())));
   for (const auto& [reason, names] : kExemptProbes)
     if (std::ranges::count(split_list(names, ' '), probe) > 0) return std::string(reason);
   for (const Scenario& scenario : scenarios())
@@ -65,6 +68,7 @@ Result<> check_probe_words(const RunOptions& run) {
 
 Coverage::Coverage() {
   for (const std::string_view name : kProbeNames) counts_[std::string(name)];
+  for (const std::string& call : public_calls()) counts_[std::string(kCall) + call];
 }
 
 void Coverage::add(const ChildReport& seed) {
@@ -74,6 +78,7 @@ void Coverage::add(const ChildReport& seed) {
   for (const FaultCount& fault : seed.faults)
     if (fault.kind.starts_with("point:")) hits[fault.kind] += fault.fired;
   for (const auto& [name, count] : hits) {
+    if (name.starts_with(kCall) && !counts_.contains(name)) continue;  // an unknown command
     counts_[name].seeds += count > 0 ? 1 : 0;
     counts_[name].hits += count;
   }

@@ -43,7 +43,7 @@ class Cluster final : private Nodes::Supervisor {
   SecondCluster second{world_, run, nodes, members, std::bind_front(&Cluster::clone_options, this)};
   Growth growth{world_, options_, run, nodes, members};
   AimedCrashes crashes{world_, options_, run, nodes, disks};
-  Observers observers{world_, options_, run, nodes, members, upgrades, disks, crashes};
+  Observers observers{world_, options_, workload_, run, nodes, members, upgrades, disks, crashes};
   Inspector inspector{world_, options_, workload_, run, nodes, members, disks, observers.lineage()};
   PlanTarget target{options_, run, nodes, clients, members, disks, clones, second,
                     observers.lineage(), inspector};

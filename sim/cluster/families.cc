@@ -13,9 +13,9 @@ namespace kahuna::sim {
 
 std::span<const Family* const> families() {
   static const std::vector all = [] {
-    std::vector<const Family*> each{counters_family(),   snapshots_family(), expiry_family(),
-                                    listings_family(),   leases_family(),    locks_family(),
-                                    ephemerals_family(), sequences_family(), watches_family()};
+    std::vector<const Family*> each{counters_family(), snapshots_family(), listings_family(),
+                                    locks_family(), watches_family()};
+    each.insert(each.end(), records::presets().begin(), records::presets().end());
     each.insert(each.end(), transaction_families().begin(), transaction_families().end());
     each.insert(each.end(), script_families().begin(), script_families().end());
     each.push_back(models_family());

@@ -44,6 +44,7 @@ void Caller::after(Duration wait, std::function<void()> task) {
 }
 
 void Caller::post(Connection::Post post) {
+  issuer_.state().requests.count(std::string(post.path));
   std::erase_if(connections_, [](const auto& each) { return each->is_closed(); });
   const std::vector<Address>& nodes = issuer_.endpoints();
   Address address{std::exchange(next_host_, {}), kEtcdPort};

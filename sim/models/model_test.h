@@ -182,7 +182,6 @@ bool names_a_lowered_limit(std::string_view error);
 client::ScriptOutcome run_model_script(ModelTest& test, const std::string& text);
 
 // The subjects of model tests.
-void test_both_stores(ModelTest& test);
 void test_due_keys(ModelTest& test);
 void test_import(ModelTest& test);
 void test_keys(ModelTest& test);
@@ -192,7 +191,6 @@ void test_locks(ModelTest& test);
 void test_order(ModelTest& test);
 void test_queue(ModelTest& test);
 void test_scripts(ModelTest& test);
-void test_sequences(ModelTest& test);
 void test_skew(ModelTest& test);
 void test_transaction_locks(ModelTest& test);
 void test_transactions(ModelTest& test);

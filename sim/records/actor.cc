@@ -4,18 +4,24 @@
 
 #include "kahuna/partition/format/hidden_keys.h"
 #include "runtime/reason.h"
-#include "sim/records/workload.h"
+#include "sim/records/options.h"
 
 namespace kahuna::sim::records {
 
 Call& Actor::begin(Call call) {
   History& history = issuer.state().history;
   const size_t key = call.steps.empty() ? 0 : call.steps[0].key;
-  call.operation = issuer.begin({.family = family(),
-                                 .writes = call.writes(),
-                                 .function = Function::kWrite,
-                                 .arrival = arrival,
-                                 .key = history.name(round.name(key))});
+  for (const auto* steps : {&call.steps, &call.otherwise})
+    for (const Step& step : *steps) {
+      if (step.writes()) round.used.set(step.key);
+      if (step.has_target()) round.used.set(step.to);
+    }
+  call.operation =
+      issuer.begin({.family = family,
+                    .writes = call.writes(),
+                    .function = Function::kWrite,
+                    .arrival = arrival,
+                    .key = history.name(call.service ? round.service_name() : round.name(key))});
   call.began = history.events();
   call.began_ms = now_ms();
   call.may_be_older = issuer.state().workload.may_lack(kExpiryMarkLevel);
@@ -32,13 +38,20 @@ void Actor::end(Call& call, Result<> outcome) {
     call.steps[0].before = kUnreadList;
     outcome = {};
   }
+  if (!outcome && outcome.error().reason == Reason::kLeaseEnded && call.steps.size() == 1) {
+    note_ended_lease(call);
+    outcome = {};
+  }
+  if (auto* lock = call.service ? std::get_if<LockStep>(&*call.service) : nullptr)
+    lock->may_be_last = lock->verb == LockStep::Verb::kAcquire && round.has_waited;
   if (!outcome) {
     const bool is_unknown = did_it_happen(outcome.error().code) == Happened::kUnknown;
+    if (!is_unknown) call.ended = history.events() + 1;
     call.outcome = is_unknown ? Call::Outcome::kUnknown : Call::Outcome::kRefused;
     history.set_note(call.operation, describe(call) + ": " + outcome.error().text);
-    const bool is_of_a_frontend = call.protocol.starts_with("redis") ||
-                                  call.protocol.starts_with("compat") ||
-                                  call.protocol.starts_with("v1");
+    const bool is_of_a_frontend =
+        call.protocol.starts_with("redis") || call.protocol.starts_with("compat") ||
+        call.protocol.starts_with("v1") || outcome.error().text == kHasHungUp;
     return is_of_a_frontend || meets_list ? issuer.give_up(call.operation, outcome.error())
                                           : issuer.fail(call.operation, outcome.error());
   }
@@ -47,6 +60,7 @@ void Actor::end(Call& call, Result<> outcome) {
   call.ended = history.events();
   call.ended_ms = now_ms();
   history.set_note(call.operation, describe(call));
+  for (const std::string& option : options_of(call)) issuer.state().requests.count(option);
   if (call.writes()) {
     round.latency_ms = call.ended_ms - call.began_ms + 1;
     for (const Step& step : call.steps)
@@ -59,6 +73,11 @@ void Actor::end(Call& call, Result<> outcome) {
 
 int64_t Actor::now_ms() const {
   return issuer.state().fastest_clock(issuer.state().true_time_context).millis();
+}
+
+int64_t Actor::short_ttl_ms() {
+  const int64_t most = std::min(round.latency_ms << random.between(1, 3), kShortTtlMsMax);
+  return int64_t(random.between(1, most));
 }
 
 std::unexpected<Error> Actor::reject(const std::string& text) {
@@ -118,8 +137,15 @@ Seen seen_of(const client::Value& value, std::optional<Duration> ttl) {
                  ttl.transform([](Duration left) { return left.millis(); }));
 }
 
-void prepend_scan(Call& call, size_t keys) {
-  while (keys-- > 0) call.steps.insert(call.steps.begin(), {.key = keys, .before = kAbsent});
+void prepend_scan(Call& call, size_t names) {
+  const size_t first = call.is_ephemeral ? kNames : 0;
+  while (names-- > 0)
+    call.steps.insert(call.steps.begin(), {.key = first + names, .before = kAbsent});
+}
+
+void note_ended_lease(Call& call) {
+  call.service = LeaseStep{.lease = call.steps[0].lease, .is_done = false};
+  call.steps.clear();
 }
 
 }  // namespace kahuna::sim::records

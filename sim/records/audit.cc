@@ -2,16 +2,51 @@
 
 #include <fmt/core.h>
 
+#include "sim/frontends/http/v1_client.h"
 #include "sim/records/draws.h"
 #include "sim/records/redis_commands.h"
+#include "sim/records/service_draws.h"
 
 namespace kahuna::sim::records {
 namespace {
 
+// A revision that is still kept has the value that a read has shown with it.
+void audit_revision(Actor& actor, const Call& call) {
+  static constexpr http::Method kGet = http::v1_method("/kahuna.v1.Keys/Get"),
+                                kHistory = http::v1_method("/kahuna.v1.Keys/History");
+  const Step& step = call.steps[0];
+  const Seen& shown = step.before;
+  if (step.writes() || !shown.revision || !shown.version || !shown.value || actor.round.has_pushed)
+    return;
+  const bool by_version = !is_ephemeral(step.key) && actor.random.chance(1, 3) &&
+                          actor.now_ms() - call.began_ms < 100 && call.way == "native" &&
+                          actor.workload().limits.retention >= Duration::seconds(10) &&
+                          !is_unusable(*shown.version);
+  http::Arrival arrival = actor.over_http(call);
+  const auto reply = call_v1(arrival, by_version || actor.random.chance(1, 2) ? kGet : kHistory,
+                             {{actor.random.chance(1, 4) ? "raw_key" : "key", actor.name(step)},
+                              by_version ? http::Message("version", *shown.version)
+                                         : http::Message("revision", *shown.revision),
+                              {"ephemeral", is_ephemeral(step.key) ? 1 : 0}});
+  if (!reply) return;
+  constexpr int64_t kPut = 1;
+  http::Fields entries = reply->all("entry");
+  for (const http::Message& event : reply->all("events"))
+    if (event["type"].number == kPut) entries.push_back(event["entry"]);
+  for (const http::Message& entry : entries)
+    if (entry["revision"].number == shown.revision && entry["value"].text != shown.value)
+      actor.reject(fmt::format("key {}: the revision of #{} has the value '{}' now\n  {}",
+                               actor.name(step), call.operation, entry["value"].text,
+                               describe(call)));
+}
+
 // A read at a version shows the value that an earlier read or put has shown with it.
 void audit_past(Actor& actor) {
   const Call& call = actor.round.calls[actor.random.below(actor.round.calls.size())];
-  if (call.outcome != Call::Outcome::kDone || call.steps.empty()) return;
+  if (call.outcome != Call::Outcome::kDone || call.steps.empty() || call.guards_held == false)
+    return;
+  if (is_ephemeral(call.steps[0].key) || actor.random.chance(1, 4))
+    return audit_revision(actor, call);
   const Step& step = call.steps[0];
   const Seen shown = step.verb == Verb::kPut && step.version
                          ? seen_of(step.value, step.revision, step.version, {})
@@ -34,22 +69,48 @@ bool must_go(const Round& round, const Seen& seen) {
          (lease <= kLeases && round.leases[lease].must_end);
 }
 
+// An error: the cluster has not answered. Otherwise the call that has found something overdue.
+Result<const Call*> find_overdue(Actor& actor) {
+  const Round& round = actor.round;
+  for (const bool in_memory : {false, true}) {
+    const std::bitset<kNames> used((round.used >> (in_memory ? kNames : 0)).to_ulong());
+    if (used.any()) {
+      const Call& listing = perform(actor, "v1 listing", {.is_ephemeral = in_memory});
+      if (listing.outcome != Call::Outcome::kDone) return not_committed();
+      if (std::ranges::any_of(listing.steps,
+                              [&](const Step& step) { return must_go(round, step.before); }))
+        return &listing;
+    }
+    if (!round.used_locks[in_memory ? 1 : 0]) continue;
+    const Call& shown =
+        perform(actor, "native lock", {.service = LockStep(), .is_ephemeral = in_memory});
+    if (shown.outcome != Call::Outcome::kDone) return not_committed();
+    for (const SeenHold& hold : std::get<LockStep>(*shown.service).holds)
+      if (hold.left_ms <= kShortTtlMsMax) return &shown;
+  }
+  return nullptr;
+}
+
 }  // namespace
 
 void audit(Actor& actor) {
   constexpr std::array kTransactions{"native transaction", "native plan", "v1 transaction",
                                      "script", "redis MULTI"};
   constexpr std::array kListings{"native listing", "v1 listing", "compat listing", "redis KEYS"};
-  constexpr int kPastReads = 4;
+  constexpr int kPastReads = 2;
   Call all;
   for (size_t key = 0; key < kKeys; ++key) {
+    if (!actor.round.used[key]) continue;
     all.steps.push_back({.key = key});
-    const Call& get = perform(actor, "native", {.steps = {{.key = key}}});
+    const Call& get = perform_get(actor, key);
     if (get.outcome != Call::Outcome::kDone) return;
     if (get.steps[0].before.type == Type::kList)
       perform(actor, "redis", {.steps = {{.verb = Verb::kRange, .key = key}}});
   }
-  if (actor.random.chance(2, 3))
+  if (all.steps.empty()) return;
+  if (is_ephemeral(all.steps.back().key))
+    perform(actor, "script", all);
+  else if (actor.random.chance(2, 3))
     perform(actor, kTransactions[actor.random.below(kTransactions.size())], all);
   else
     perform(actor, kListings[actor.random.below(kListings.size())]);
@@ -60,19 +121,20 @@ void audit(Actor& actor) {
 bool audit_after_healing(Actor& actor) {
   constexpr int64_t kLastPauseMs = 16'000;
   for (int64_t pause_ms = 500;; pause_ms *= 2) {
-    const Call& listing = perform(actor, "v1 listing");
-    if (listing.outcome != Call::Outcome::kDone) return false;
-    const auto late = std::ranges::find_if(
-        listing.steps, [&](const Step& step) { return must_go(actor.round, step.before); });
-    if (late == listing.steps.end()) break;
+    const Result<const Call*> overdue = find_overdue(actor);
+    if (!overdue) return false;
+    if (!*overdue) break;
     if (pause_ms > kLastPauseMs) {
-      actor.reject(fmt::format("key {} outlives its time to live or its lease by 30s\n  {}",
-                               actor.name(*late), describe(listing)));
+      actor.reject("a key or a hold outlives its time to live or its lease by 30s\n  " +
+                   describe(**overdue));
       break;
     }
     actor.sleep(pause_ms);
   }
   audit(actor);
+  if (actor.round.has_sequence)
+    perform(actor, "native sequence",
+            {.service = SequenceStep{.may_skip = has_blocks(actor.round)}});
   return true;
 }
 

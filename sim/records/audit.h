@@ -6,10 +6,10 @@
 
 namespace kahuna::sim::records {
 
-// Gets each key, and then reads all keys in a transaction or a listing.
+// Gets each key that was written, and then reads them in a transaction or a listing.
 void audit(Actor& actor);
-// Also waits until the keys with a short time to live or an ended lease are gone. False: a listing
-// has failed. Other checks decide whether the cluster must serve it.
+// Also waits until short holds, and keys with a short time to live or an ended lease, are gone.
+// False: a read has failed. Other checks decide whether the cluster must serve it.
 bool audit_after_healing(Actor& actor);
 // Compares DBSIZE with KEYS. No client may write meanwhile.
 void audit_key_count(Actor& actor);

@@ -1,7 +1,8 @@
 #include "sim/records/burst.h"
 
-#include "kahuna/client/leases.h"
 #include "sim/records/audit.h"
+#include "sim/records/service_draws.h"
+#include "sim/records/settings.h"
 #include "sim/records/workload.h"
 
 namespace kahuna::sim::records {
@@ -19,74 +20,77 @@ bool is_full(const Round& round, size_t calls_max) {
           round.calls.back().began_ms - round.calls.front().began_ms > kLongTtlMs / 4);
 }
 
-Round& draw_round(Transcript& transcript, RandomStream& random) {
+Round& add_round(Transcript& transcript, const Workload& workload) {
+  return transcript.rounds.emplace_back(
+      Round{transcript.rounds.size(), workload.limits.evicts_ephemeral_keys});
+}
+
+Round& draw_round(Transcript& transcript, const Workload& workload, RandomStream& random) {
   constexpr size_t kContinuedCallsMax = 70;
   for (Round& round : transcript.rounds)
     if (!round.is_busy && !is_full(round, kContinuedCallsMax) && random.chance(1, 2)) return round;
-  return transcript.rounds.emplace_back(Round{.number = transcript.rounds.size()});
-}
-
-void grant_leases(Actor& actor) {
-  constexpr uint64_t kFirstId = uint64_t{1} << 59, kIdBits = 40;
-  for (Lease& lease : std::span(actor.round.leases).subspan(1)) {
-    if (lease.id != 0) continue;
-    const bool is_short = actor.random.chance(1, 3);
-    const int64_t ttl_ms = is_short ? 1'000 : kLongTtlMs;
-    const Lease drawn{
-        kFirstId + (actor.round.number << kIdBits) + actor.random.below(uint64_t{1} << kIdBits),
-        actor.now_ms() + ttl_ms, is_short};
-    if (!actor.request<void>(client::grant_lease, drawn.id, Duration::millis(ttl_ms), std::nullopt))
-      return;
-    lease = drawn;
-  }
-}
-
-void revoke_a_lease(Actor& actor) {
-  Lease& lease = actor.round.leases[actor.random.between(1, kLeases)];
-  if (lease.id == 0) return;
-  lease.earliest_end_ms = std::min(lease.earliest_end_ms, actor.now_ms());
-  if (actor.request<bool>(client::revoke_lease, lease.id, std::nullopt)) lease.must_end = true;
+  return add_round(transcript, workload);
 }
 
 }  // namespace
 
-Burst::Burst(Issuer& issuer, uint64_t arrival, RandomStream random, std::function<void()> on_end)
+Burst::Burst(Issuer& issuer, const Family* family, uint64_t arrival, RandomStream random,
+             std::function<void()> on_end)
     : issuer_(issuer),
+      family_(family),
       arrival_(arrival),
       random_(random),
       on_end_(std::move(on_end)),
-      http_(issuer, family(), /*is_grpc=*/random_.chance(1, 2)),
+      http_(issuer, records::family(), /*is_grpc=*/random_.chance(1, 2)),
       fibers_(*issuer.host().clock, *issuer.host().scheduler) {}
 
 void Burst::start_calls(Transcript& transcript) {
-  Round& round = *rounds_.emplace_back(&draw_round(transcript, random_));
+  const WorkloadState& state = issuer_.state();
+  Round& round = *rounds_.emplace_back(&draw_round(transcript, state.workload, random_));
   round.is_busy = true;
-  mix_ = draw_mix(random_);
-  if (!issuer_.state().workload.limits.refuses_sessions) {
+  mix_ = draw_mix(random_, family_->name());
+  if (!state.workload.limits.refuses_sessions) {
     client::Options options = issuer_.client_options();
     options.endpoints = issuer_.client().known_nodes();
+    if (transcript.has_user) {
+      options.tls = state.authority->context();
+      options.credentials = {kLimitedUser, kLimitedUser};
+    }
     other_client_ = client::Client::create(issuer_.host(), std::move(options));
-    if (random_.chance(1, 5)) watch(round);
+    if (mix_.has_keys() && random_.chance(1, 5)) watch(round);
   }
-  spawn(round, [this](Actor& first) {
+  spawn(round, [this, &transcript](Actor& first) {
     if (mix_.theme->lease_percent > 0) grant_leases(first);
-    for (uint64_t left = random_.between(1, 2); left > 0; --left) perform_random_put(first, mix_);
-    for (uint64_t left = random_.between(1, 3); left > 0; --left)
+    for (uint64_t left = random_.between(1, 2); left > 0 && mix_.has_keys(); --left)
+      perform_random_put(first, mix_);
+    for (uint64_t left = mix_.is_crowd ? 6 : random_.between(1, 3); left > 0; --left)
       spawn(first.round, [this](Actor& actor) { make_calls(actor); });
+    if (random_.chance(1, issuer_.state().workload.secure ? 2 : 8))
+      spawn(
+          first.round, [&transcript](Actor& actor) { change_a_setting(actor, transcript); },
+          /*is_operator=*/true);
     make_calls(first);
   });
 }
 
 void Burst::make_calls(Actor& actor) {
   constexpr size_t kDrawnCallsMax = 100;
-  for (uint64_t left = actor.random.between(2, 6); left > 0; --left) {
-    if (is_full(actor.round, kDrawnCallsMax)) break;
-    if (actor.random.chance(1, 20)) revoke_a_lease(actor);
-    perform_random_call(actor, mix_);
+  const auto call = [&](uint64_t most) {
+    for (uint64_t left = actor.random.between(2, most); left > 0; --left)
+      if (!is_full(actor.round, kDrawnCallsMax)) perform_random_call(actor, mix_);
+  };
+  ++calling_;
+  call(mix_.is_crowd ? 3 : 6);
+  if (--calling_ > 0 || !mix_.has_keys()) return;
+  // Some short leases and holds pass their first deadline, which a renewal may have moved.
+  if (!mix_.theme->services.empty() && actor.random.chance(1, 4)) {
+    actor.sleep(int64_t(actor.random.between(300, 1'100)));
+    call(4);
   }
-  if (running_ > 1) return;
   audit(actor);
-  if (is_full(actor.round, kDrawnCallsMax) || actor.random.chance(1, 2)) return;
+  if (is_full(actor.round, kDrawnCallsMax) || mix_.theme->ttl_percent < 40 ||
+      actor.random.chance(1, 2))
+    return;
   const bool under_leases = mix_.theme->lease_percent > 0;
   // A get would expire a key that its leader has overlooked.
   actor.round.is_closed = !under_leases && actor.random.chance(2, 3);
@@ -97,8 +101,10 @@ void Burst::make_calls(Actor& actor) {
 void Burst::start_last_audits(Transcript& transcript) {
   constexpr size_t kAuditorsMax = 4, kHealedRounds = 3;
   // A new leader finds overlooked keys again, so some keys fall due after the last fault.
-  for (size_t i = 0; i < kHealedRounds; ++i)
-    transcript.rounds.push_back({.number = transcript.rounds.size()});
+  const bool has_keys =
+      std::ranges::any_of(transcript.rounds, [](const Round& each) { return each.used.any(); });
+  for (size_t i = 0; has_keys && i < kHealedRounds; ++i)
+    add_round(transcript, issuer_.state().workload);
   // The host of a busy round has crashed, so its open calls are not ours to end.
   for (Round& round : transcript.rounds)
     if (!round.is_busy) rounds_.push_back(&round);
@@ -125,7 +131,7 @@ void Burst::watch(Round& round) {
       Seen seen = event.what == client::Event::What::kPut ? seen_of(event.value) : kAbsent;
       if (event.is_value_omitted) seen = kUnreadList;
       seen.revision = event.revision.value();
-      for (size_t key = 0; key < kKeys; ++key)
+      for (size_t key = 0; key < kNames; ++key)
         if (event.key == round.name(key))
           noted.push_back({key, seen, event.what == client::Event::What::kExpire});
     }
@@ -134,11 +140,15 @@ void Burst::watch(Round& round) {
                  [](const Error&) {});
 }
 
-void Burst::spawn(Round& round, std::function<void(Actor&)> body) {
+void Burst::spawn(Round& round, std::function<void(Actor&)> body, bool is_operator) {
   ++running_;
-  fibers_.spawn("records", [this, &round, number = spawned_++, body = std::move(body)](Suspend s) {
-    client::Client& native = other_client_ && number % 2 == 1 ? *other_client_ : issuer_.client();
-    Actor actor{s, issuer_, round, native, redis_, http_, arrival_, random_.split("actor", number)};
+  fibers_.spawn("records", [this, &round, is_operator, number = spawned_++,
+                            body = std::move(body)](Suspend s) {
+    client::Client& native =
+        other_client_ && number % 2 == 1 && !is_operator ? *other_client_ : issuer_.client();
+    Actor actor{s,     issuer_,  family_,
+                round, native,   redis_,
+                http_, arrival_, random_.split("actor", number)};
     body(actor);
     if (--running_ == 0) on_end_();
   });

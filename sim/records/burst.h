@@ -12,7 +12,8 @@ namespace kahuna::sim::records {
 class Burst {
  public:
   // `on_end` runs on the fiber of the last actor, so it must not destroy the burst.
-  Burst(Issuer& issuer, uint64_t arrival, RandomStream random, std::function<void()> on_end);
+  Burst(Issuer& issuer, const Family* family, uint64_t arrival, RandomStream random,
+        std::function<void()> on_end);
 
   // Random calls on one round, and then an audit.
   void start_calls(Transcript& transcript);
@@ -21,18 +22,20 @@ class Burst {
   void stop();
 
  private:
-  void spawn(Round& round, std::function<void(Actor&)> body);
+  void spawn(Round& round, std::function<void(Actor&)> body, bool is_operator = false);
   void make_calls(Actor& actor);
   void audit_next_round();
   void watch(Round& round);
 
   Issuer& issuer_;
+  const Family* const family_;
   const uint64_t arrival_;
   RandomStream random_;
   const std::function<void()> on_end_;
   Mix mix_;
   std::vector<Round*> rounds_;
   size_t spawned_ = 0, running_ = 0;
+  size_t calling_ = 0;                            // the actors that still make random calls
   std::unique_ptr<client::Client> other_client_;  // shares no observed version with the host's
   std::optional<client::Watch> watch_;
   redis::Pool redis_{issuer_};

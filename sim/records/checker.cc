@@ -9,6 +9,7 @@
 
 #include "runtime/check.h"
 #include "sim/records/model.h"
+#include "sim/records/moves.h"
 
 namespace kahuna::sim::records {
 namespace {
@@ -16,93 +17,160 @@ namespace {
 // The search of Wing and Gong, which remembers the states that it has visited.
 class Search {
  public:
-  Search(const Round& round, size_t states_max) : round_(round), states_max_(states_max) {
-    for (const Call& call : round.calls) {
-      if (call.outcome != Call::Outcome::kDone) continue;
-      if (call.is_snapshot)
-        for (const Step& step : call.steps) calls_.emplace_back(call).steps = {step};
-      else
-        calls_.push_back(call);
-    }
-    std::ranges::stable_sort(calls_, {}, &Call::ended);
-    done_ = calls_.size();
-    for (const Call& call : round.calls)
-      if (call.outcome != Call::Outcome::kDone && call.outcome != Call::Outcome::kRefused &&
-          call.writes())
-        calls_.push_back(call);
+  Search(const Round& round, Moves moves, size_t states_max)
+      : round_(round), states_max_(states_max), moves_(std::move(moves)) {
     CHECK_LE(calls_.size(), kCallsMax);
+    std::ranges::transform(calls_, std::back_inserter(parts_), parts_of);
   }
 
   Judgement run() {
-    if (complete({}, 0)) return {.checked = calls_.size()};
+    if (complete(State(round_), {})) return {.checked = calls_.size()};
     if (visited_.size() >= states_max_) return {.finding = Finding::kUndecided, .undecided = 1};
     return {Finding::kViolation, "record", report()};
   }
 
  private:
-  // A call's index, or kCallsMax plus a key that expires.
-  using Move = size_t;
+  // A call, or something that happens to a key or to the hold of an owner.
+  struct Move {
+    size_t call = 0;
+    const char* event = nullptr;
+    char subject = 0;
+  };
   struct Prefix {
     std::vector<Move> moves;
     std::bitset<kCallsMax> placed;
   };
+  // The next move lies between the latest beginning of a placed call and the end of `first`.
+  struct Moment {
+    size_t first = 0;  // all required calls before it are placed
+    uint64_t after = 0;
+    std::array<uint64_t, Parts().size()> used = {};  // `after`, of the calls of each part alone
+  };
 
-  // Whether order_ can be completed. All calls before `first` are placed.
-  bool complete(const Records& records, size_t first) {
-    while (first < done_ && order_.placed[first]) ++first;
-    if (first == done_) return true;
-    const uint64_t state = hash_of(records) ^ std::hash<std::bitset<kCallsMax>>()(order_.placed);
-    if (visited_.size() >= states_max_ || !visited_.insert(state).second) return false;
-    keep_if_longest(records, first);
-    for (size_t i = first; i < calls_.size(); ++i) {
-      if (!may_be_next(i, first)) continue;
-      Records next = records;
+  Moment behind(size_t call, Moment now) const {
+    now.after = std::max(now.after, calls_[call].began);
+    for (size_t part = 0; part < now.used.size(); ++part)
+      if (parts_[call][part]) now.used[part] = std::max(now.used[part], calls_[call].began);
+    return now;
+  }
+
+  // The parts on which the next reply may depend. Whatever else may happen can wait.
+  Parts next_parts(const Moment& now) const {
+    Parts parts, before;
+    do {
+      before = parts;
+      for (size_t i = now.first; i < calls_.size(); ++i)
+        if (may_be_next(i, now) && (calls_[i].ended != UINT64_MAX || (parts & parts_[i]).any()))
+          parts |= parts_[i];
+    } while (parts != before);
+    return parts;
+  }
+
+  // Whether order_ can be completed.
+  bool complete(const State& state, Moment now) {
+    while (now.first < moves_.required && order_.placed[now.first]) ++now.first;
+    if (now.first == moves_.required) return true;
+    const uint64_t hash = hash_of(state) ^ std::hash<std::bitset<kCallsMax>>()(order_.placed);
+    if (visited_.size() >= states_max_ || !visited_.insert(hash).second) return false;
+    keep_if_longest(state, now.first);
+    const Parts parts = next_parts(now);
+    for (size_t i = now.first; i < calls_.size(); ++i) {
+      if (!may_be_next(i, now) || (i >= moves_.required && (parts & parts_[i]).none())) continue;
+      State next = state;
       if (run_call(calls_[i], next)) continue;
-      const bool is_unchanged = next == records;
-      if (i >= done_ && is_unchanged) continue;
-      if (complete_after(i, next, first)) return true;
-      // No later place is better for a read that adds no knowledge.
-      if (is_unchanged && !calls_[i].writes()) return false;
+      const bool is_unchanged = next == state;
+      if (i >= moves_.required && is_unchanged) continue;
+      if (complete_after({i}, next, behind(i, now))) return true;
+      // No later place is better for a read that adds no knowledge, unless a move must precede it.
+      if (is_unchanged && !calls_[i].writes() && !closes_a_window(calls_[i], now)) return false;
     }
+    return complete_after_a_key_ends(state, now, parts) ||
+           complete_after_a_hold_ends(state, now, parts);
+  }
+
+  bool complete_after_a_key_ends(const State& state, const Moment& now, Parts parts) {
+    const int64_t now_ms = calls_[now.first].ended_ms;
     for (size_t key = 0; key < kKeys; ++key) {
-      const int64_t now_ms = calls_[first].ended_ms;
-      Records expired = records, dropped = records;
-      if (expire(expired[key], now_ms) && complete_after(kCallsMax + key, expired, first))
-        return true;
-      if (drop_with_lease(dropped[key], round_, now_ms) &&
-          complete_after(kCallsMax + key, dropped, first))
+      const Record& record = state.records[key];
+      if (!record.exists() || !parts[key]) continue;
+      const char* event = Lifetime{.due_ms = record.due_ms}.may_be_over(now_ms) ? "{} expires"
+                          : may_be_lost(key, now)                               ? "{} is lost"
+                          : is_ephemeral(key) && round_.may_evict               ? "{} is evicted"
+                                                                                : nullptr;
+      if (event) {
+        State next = state;
+        expire(next.records[key]);
+        if (complete_after({0, event, letter_of(key)}, next, now)) return true;
+      }
+      if (record.lease == 0) continue;
+      State next = state;
+      drop_with_lease(next.records[key]);
+      if (next.leases[record.lease].end_by(now_ms) &&
+          complete_after({0, "{} goes with its lease", letter_of(key)}, next, now))
         return true;
     }
     return false;
   }
 
+  bool complete_after_a_hold_ends(const State& state, const Moment& now, Parts parts) {
+    for (size_t lock = 0; lock < state.locks.size(); ++lock)
+      for (size_t owner = 0; owner < kOwners; ++owner) {
+        const auto& hold = state.locks[lock].holds[owner];
+        if (!hold || !parts[kLock + lock] ||
+            !(hold->life.may_be_over(calls_[now.first].ended_ms) ||
+              (lock == 1 && may_be_lost(kEphemeralLock, now))))
+          continue;
+        State next = state;
+        next.locks[lock].holds[owner].reset();
+        if (complete_after({0, "the hold of {} ends", char('a' + owner)}, next, now)) return true;
+      }
+    return false;
+  }
+
+  bool may_be_lost(size_t key, const Moment& now) const {
+    return std::ranges::any_of(moves_.losses, [&](const RoundLoss& loss) {
+      return loss.lost[key] && now.used[key] <= loss.event && loss.event < calls_[now.first].ended;
+    });
+  }
+
+  // A loss, or an optional call with an end, can come only before `call`.
+  bool closes_a_window(const Call& call, const Moment& now) const {
+    const auto passes = [&](const RoundLoss& loss) {
+      return loss.event < call.began && (loss.lost & parts_of(call)).any();
+    };
+    const auto is_passed = [&](uint64_t end) { return now.after < end && end <= call.began; };
+    return std::ranges::any_of(moves_.losses, passes) ||
+           std::ranges::any_of(std::span(calls_).subspan(moves_.required), is_passed, &Call::ended);
+  }
+
   // The report shows the order that explains the most calls, and then the most of the next reply.
-  void keep_if_longest(const Records& records, size_t first) {
+  void keep_if_longest(const State& state, size_t first) {
     if (first < stuck_at_) return;
-    Records next = records;
+    State next = state;
     const Mismatch mismatch = run_call(calls_[first], next).value_or(Mismatch{"place"});
     if (first == stuck_at_ && !mismatch_.part.empty() && mismatch.matches <= mismatch_.matches)
       return;
     stuck_at_ = first;
     mismatch_ = mismatch;
     longest_ = order_;
-    last_records_ = records;
+    last_state_ = state;
   }
 
-  bool complete_after(Move move, const Records& records, size_t first) {
+  bool complete_after(Move move, const State& state, const Moment& now) {
     order_.moves.push_back(move);
-    if (move < kCallsMax) order_.placed.set(move);
-    if (complete(records, first)) return true;
-    if (move < kCallsMax) order_.placed.reset(move);
+    if (!move.event) order_.placed.set(move.call);
+    if (complete(state, now)) return true;
+    if (!move.event) order_.placed.reset(move.call);
     order_.moves.pop_back();
     return false;
   }
 
-  bool may_be_next(size_t index, size_t first) const {
+  bool may_be_next(size_t index, const Moment& now) const {
     const Call& call = calls_[index];
-    if (order_.placed[index] || call.began > calls_[first].ended) return false;
-    for (size_t i = first; call.follows && i < done_; ++i)
-      if (calls_[i].operation == call.follows) return order_.placed[i];
+    if (order_.placed[index] || call.began > calls_[now.first].ended) return false;
+    if (index >= moves_.required && call.ended <= now.after) return false;
+    for (size_t i = now.first; call.follows && i < moves_.required; ++i)
+      if (i != index && calls_[i].operation == call.follows) return order_.placed[i];
     return true;
   }
 
@@ -110,15 +178,14 @@ class Search {
     constexpr size_t kMovesShown = 14;
     const Call& stuck = calls_[stuck_at_];
     std::string text =
-        fmt::format("key {}: no order explains the {} in #{}\n  {}\nthe longest order ends with:",
-                    round_.name(mismatch_.key), mismatch_.part, stuck.operation, describe(stuck));
+        fmt::format("{}: no order explains the {} in #{}\n  {}\nthe longest order ends with:",
+                    stuck.service ? round_.service_name() : "key " + round_.name(mismatch_.key),
+                    mismatch_.part, stuck.operation, describe(stuck));
     const std::vector<Move>& moves = longest_.moves;
-    for (size_t i = moves.size() - std::min(moves.size(), kMovesShown); i < moves.size(); ++i)
-      text += moves[i] < kCallsMax ? "\n  " + describe(calls_[moves[i]])
-                                   : fmt::format("\n  {} expires", letter_of(moves[i] - kCallsMax));
-    text += "\nthe model then has:";
-    for (size_t key = 0; key < kKeys; ++key)
-      text += fmt::format("\n  {}{}", letter_of(key), describe(last_records_[key]));
+    for (const Move& move : std::span(moves).last(std::min(moves.size(), kMovesShown)))
+      text += "\n  " + (move.event ? fmt::format(fmt::runtime(move.event), move.subject)
+                                   : describe(calls_[move.call]));
+    text += "\nthe model then has:" + describe(last_state_, round_);
     std::string others;
     for (size_t i = stuck_at_ + 1; i < calls_.size(); ++i)
       if (!longest_.placed[i] && calls_[i].began < stuck.ended)
@@ -128,12 +195,13 @@ class Search {
 
   const Round& round_;
   const size_t states_max_;
-  std::vector<Call> calls_;  // the done ones by their ends, and then the writes without an outcome
-  size_t done_ = 0;
+  const Moves moves_;
+  const std::vector<Call>& calls_ = moves_.calls;
+  std::vector<Parts> parts_;  // of each call
   Prefix order_, longest_;
-  size_t stuck_at_ = 0;   // the first call that longest_ lacks
-  Mismatch mismatch_;     // of that call
-  Records last_records_;  // after longest_
+  size_t stuck_at_ = 0;       // the first call that longest_ lacks
+  Mismatch mismatch_;         // of that call
+  State last_state_{round_};  // after longest_
   std::unordered_set<uint64_t> visited_;
 };
 
@@ -165,11 +233,11 @@ std::optional<std::string> check_events(const Round& round, const std::vector<Ev
 
 }  // namespace
 
-Judgement check_round(const Round& round, size_t states_max) {
+Judgement check_round(const Round& round, std::span<const Loss> losses, size_t states_max) {
   for (const std::vector<Event>& events : round.events)
     if (auto text = check_events(round, events))
       return {Finding::kViolation, "record", *std::move(text)};
-  return Search(round, states_max).run();
+  return Search(round, moves_of(round, losses), states_max).run();
 }
 
 }  // namespace kahuna::sim::records

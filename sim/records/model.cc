@@ -11,10 +11,10 @@
 namespace kahuna::sim::records {
 namespace {
 
-constexpr int64_t kRoundingMs = 2;  // the server and the transcript both count whole milliseconds
+constexpr int64_t kAnyRevision = INT64_MAX / 2;
 
-bool holds(const Condition& condition, const Records& records) {
-  const Record& record = records[condition.key];
+bool holds(const Condition& condition, const State& state) {
+  const Record& record = state.records[condition.key];
   // By TRS3 the lowest possible revision and version compare as the true ones do.
   const int64_t version = !record.exists()      ? 0
                           : record.version != 0 ? record.version
@@ -33,14 +33,15 @@ bool holds(const Condition& condition, const Records& records) {
     case If::kTtlBelow: return record.ttl_ms != 0 && record.ttl_ms < condition.number;
     case If::kTtlAbove: return record.ttl_ms == 0 || record.ttl_ms > condition.number;
     case If::kUnchanged: return (record.watches >> condition.number & 1) != 0;
+    case If::kHeld: return state.locks[0].is_held_with(condition.number);
   }
   return false;
 }
 
 // Unlike a guard, a write also compares the revision of an absent key.
-bool allows(const Call& call, const Step& step, const Records& records) {
-  if (step.condition.kind != If::kRevision) return holds(step.condition, records);
-  const Record& record = records[step.key];
+bool allows(const Call& call, const Step& step, const State& state) {
+  if (step.condition.kind != If::kRevision) return holds(step.condition, state);
+  const Record& record = state.records[step.key];
   if (record.is_expired && !record.exists() && (!call.may_be_older || step.is_done == false))
     return false;
   return record.revision_min == step.condition.number &&
@@ -63,8 +64,7 @@ void assign_contents(Record& record, const Record& from) {
 
 class Transaction {
  public:
-  Transaction(const Call& call, Records& records)
-      : call_(call), records_(records), before_(records) {}
+  Transaction(const Call& call, State& state) : call_(call), state_(state) {}
 
   std::optional<Mismatch> run() {
     for (const Condition& guard : call_.guards)
@@ -72,7 +72,7 @@ class Transaction {
                  !is_unusable(guard.number),
              "condition on an unusable version", guard.key);
     const bool held = std::ranges::all_of(
-        call_.guards, [&](const Condition& guard) { return holds(guard, records_); });
+        call_.guards, [&](const Condition& guard) { return holds(guard, state_); });
     expect(call_.guards_held != !held, "condition", call_.guards.empty() ? 0 : call_.guards[0].key);
     const std::vector<Step>& steps = held ? call_.steps : call_.otherwise;
     for (const Step& step : steps) {
@@ -80,6 +80,8 @@ class Transaction {
       if (mismatch_) return mismatch_;
       const std::optional<std::string> result = execute(step);
       expect(step.is_done != !result, "condition", step.key);
+      expect(!result || state_.leases[step.lease].phase != LeaseModel::Phase::kEnded,
+             "put under an ended lease", step.key);
       expect(!step.result || step.result == result, "value", step.key);
     }
     for (size_t key = 0; key < kKeys; ++key) commit(key);
@@ -103,6 +105,7 @@ class Transaction {
     expect(seen.expires != (record.ttl_ms == 0), "time to live", key);
     expect(!seen.ttl_ms || may_have(record, *seen.ttl_ms), "time to live", key);
     expect(!seen.lease || seen.lease == record.lease, "lease", key);
+    expect(seen.other_lease != record.lease, "lease", key);
     // A transaction's own writes have no revision and no version yet.
     if (written_[key] != Written::kNothing) return;
     learn(key, seen.revision, seen.version);
@@ -110,7 +113,8 @@ class Transaction {
 
   void learn(size_t key, std::optional<int64_t> revision, std::optional<int64_t> version) {
     Record& record = records_[key];
-    if (revision) {
+    // A store may have forgotten an ephemeral key that has gone.
+    if (revision && (!is_ephemeral(key) || record.exists() || written_[key] != Written::kNothing)) {
       expect(revision >= record.revision_min && revision <= record.revision_max, "revision", key);
       record.revision_min = record.revision_max = *revision;
       record.open_commit_end = 0;
@@ -123,14 +127,13 @@ class Transaction {
 
   bool may_have(const Record& record, int64_t ttl_ms) const {
     if (ttl_ms == 0 || record.ttl_ms == 0) return ttl_ms == record.ttl_ms;
-    return ttl_ms <= record.ttl_ms + kRoundingMs &&
-           ttl_ms + kRoundingMs >= record.due_ms - call_.ended_ms;
+    return Lifetime{record.ttl_ms, record.due_ms}.may_leave(ttl_ms, call_);
   }
 
   // Returns the step's result; none: it is not done.
   std::optional<std::string> execute(const Step& step) {
     Record& record = records_[step.key];
-    if (!allows(call_, step, records_) || (step.needs_string && record.type == Type::kList))
+    if (!allows(call_, step, state_) || (step.needs_string && record.type == Type::kList))
       return std::nullopt;
     switch (step.verb) {
       case Verb::kGet:
@@ -252,48 +255,19 @@ class Transaction {
     const bool may_write_twice = is_fleeting || (is_of_redis && before.exists() &&
                                                  written_[key] == Written::kValueAndRemoval);
     record.revision_max += may_write_twice ? 2 : 1;
+    if (is_ephemeral(key) && !before.exists()) record.revision_max = kAnyRevision;
     record.watches = record.exists() ? 0 : record.watches_of_absence;
     record.open_commit_end = call_.may_share_commit ? call_.ended : 0;
   }
 
   const Call& call_;
-  Records& records_;
-  const Records before_;
+  State& state_;
+  Records& records_ = state_.records;
+  const Records before_ = records_;
   std::array<Written, kKeys> written_{};
   size_t comparisons_ = 0;
   std::optional<Mismatch> mismatch_;
 };
-
-}  // namespace
-
-std::optional<Mismatch> run_call(const Call& call, Records& records) {
-  return Transaction(call, records).run();
-}
-
-bool expire(Record& record, int64_t now_ms) {
-  if (record.due_ms - kRoundingMs > now_ms) return false;
-  record = removed(record, 0);
-  record.is_expired = true;
-  return true;
-}
-
-bool drop_with_lease(Record& record, const Round& round, int64_t now_ms) {
-  if (round.leases[record.lease].earliest_end_ms - kRoundingMs > now_ms) return false;
-  record = removed(record, 1);
-  return true;
-}
-
-uint64_t hash_of(const Records& records) {
-  uint64_t hash = 0;
-  const auto add = [&](auto... parts) {
-    ((hash = detail::finalize(hash + 1) ^ static_cast<uint64_t>(parts)), ...);
-  };
-  for (const Record& each : records)
-    add(each.type, each.ttl_ms, each.due_ms, each.lease, each.revision_min, each.revision_max,
-        each.open_commit_end, each.was_absent, each.version, each.shown_version, each.watches,
-        each.watches_of_absence, each.is_expired, detail::name_hash(each.value));
-  return hash;
-}
 
 std::string describe(const Record& record) {
   if (!record.exists()) return " absent";
@@ -305,6 +279,75 @@ std::string describe(const Record& record) {
   if (record.revision_max > record.revision_min) text += fmt::format("..{}", record.revision_max);
   return text + (record.version != 0 ? fmt::format(" v{}", record.version)
                                      : fmt::format(" above v{}", record.shown_version));
+}
+
+std::string_view run_service(const ServiceStep& step, const Call& call, State& state) {
+  if (const auto* lock = std::get_if<LockStep>(&step))
+    return state.locks[call.is_ephemeral ? 1 : 0].run(*lock, call);
+  if (const auto* lease = std::get_if<LeaseStep>(&step))
+    return state.leases[lease->lease].run(
+        *lease, call, std::ranges::contains(state.records, lease->lease, &Record::lease));
+  return state.sequence.run(std::get<SequenceStep>(step), call);
+}
+
+}  // namespace
+
+State::State(const Round& round) {
+  for (size_t i = 1; i <= kLeases; ++i)
+    leases[i].life = {round.leases[i].ttl_ms, round.leases[i].due_ms};
+}
+
+std::optional<Mismatch> run_call(const Call& call, State& state) {
+  if (!call.service) return Transaction(call, state).run();
+  const std::string_view part = run_service(*call.service, call, state);
+  return part.empty() ? std::nullopt : std::optional(Mismatch{part});
+}
+
+void expire(Record& record) {
+  record = removed(record, 0);
+  record.is_expired = true;
+}
+
+void drop_with_lease(Record& record) {
+  record = removed(record, 1);
+}
+
+uint64_t hash_of(const State& state) {
+  uint64_t hash = 0;
+  const auto add = [&](auto... parts) {
+    ((hash = detail::finalize(hash + 1) ^ static_cast<uint64_t>(parts)), ...);
+  };
+  for (const Record& each : state.records)
+    add(each.type, each.ttl_ms, each.due_ms, each.lease, each.revision_min, each.revision_max,
+        each.open_commit_end, each.was_absent, each.version, each.shown_version, each.watches,
+        each.watches_of_absence, each.is_expired, detail::name_hash(each.value));
+  for (const LockModel& lock : state.locks)
+    for (const auto& hold : lock.holds) {
+      add(lock.next_token, hold.has_value());
+      if (hold) add(hold->life.ttl_ms, hold->life.due_ms, hold->token, hold->is_shown);
+    }
+  for (const LeaseModel& lease : state.leases)
+    add(lease.phase, lease.life.ttl_ms, lease.life.due_ms);
+  const SequenceModel& its = state.sequence;
+  add(its.exists, its.cycle, its.gapless, its.exhausted, its.next, its.increment, its.min, its.max);
+  for (const auto& kept : its.kept) {
+    add(kept.has_value());
+    if (kept) add(kept->first, kept->last, kept->due_ms, kept->is_shown);
+  }
+  return hash;
+}
+
+std::string describe(const State& state, const Round& round) {
+  std::string text;
+  for (size_t key = 0; key < kKeys; ++key)
+    if (round.used[key] || state.records[key].exists())
+      text += fmt::format("\n  {}{}", letter_of(key), describe(state.records[key]));
+  if (round.used_locks[0]) text += "\n  lock:" + describe(state.locks[0]);
+  if (round.used_locks[1]) text += "\n  ephemeral lock:" + describe(state.locks[1]);
+  for (size_t i = 1; i <= kLeases; ++i)
+    if (round.leases[i].id != 0)
+      text += fmt::format("\n  lease {}:{}", i, describe(state.leases[i]));
+  return state.sequence.exists ? text + "\n  sequence:" + describe(state.sequence) : text;
 }
 
 }  // namespace kahuna::sim::records

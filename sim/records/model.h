@@ -1,4 +1,4 @@
-// The one model of a record, for all protocols. It shares no logic with the server.
+// The one model of a round, for all protocols. It shares no logic with the server.
 //
 //   RM1 a commit raises the revision of a key once, unless it changes only the time to live. The
 //       end of a lease raises it too, and an expiry does not. A commit of Redis raises it twice if
@@ -7,10 +7,11 @@
 //   RM3 a put sets the key's lease, unless it keeps the time to live. A rename or copy frees its
 //       target, and refuses a source with a lease. All other writes keep the lease;
 //   RM4 a key may expire at any moment after its time to live or its lease may have ended;
-//   RM5 no condition on a revision holds for an expired key.
+//   RM5 no condition on a revision holds for an expired key;
+//   RM6 an ephemeral key is like a durable one, but a new one may begin at any higher revision.
 #pragma once
 
-#include "sim/records/transcript.h"
+#include "sim/records/service_models.h"
 
 namespace kahuna::sim::records {
 
@@ -38,6 +39,16 @@ struct Record {
 };
 using Records = std::array<Record, kKeys>;
 
+struct State {
+  explicit State(const Round& round);
+
+  Records records;
+  std::array<LockModel, 2> locks;  // the durable one, and the ephemeral one
+  std::array<LeaseModel, kLeases + 1> leases;
+  SequenceModel sequence;
+  friend bool operator==(const State&, const State&) = default;
+};
+
 // The first part of a reply that contradicts the model.
 struct Mismatch {
   std::string_view part;
@@ -45,13 +56,14 @@ struct Mismatch {
   size_t matches = 0;  // the comparisons that have passed before it
 };
 
-// Runs the call as one transaction. After a mismatch `records` is unspecified.
-std::optional<Mismatch> run_call(const Call& call, Records& records);
-// Each removes the key if its time to live, or its lease, may have ended. False: it cannot have.
-bool expire(Record& record, int64_t now_ms);
-bool drop_with_lease(Record& record, const Round& round, int64_t now_ms);
+// Runs the call as one transaction. After a mismatch `state` is unspecified.
+std::optional<Mismatch> run_call(const Call& call, State& state);
+// Removes the key as its time to live does. So do an eviction and the loss of its store.
+void expire(Record& record);
+void drop_with_lease(Record& record);
 
-uint64_t hash_of(const Records& records);
-std::string describe(const Record& record);
+uint64_t hash_of(const State& state);
+// A line for each part that the round has used.
+std::string describe(const State& state, const Round& round);
 
 }  // namespace kahuna::sim::records

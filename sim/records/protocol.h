@@ -16,6 +16,16 @@ enum class Shape : uint8_t {
   kPlan,             // guards and two branches, which write each key once
   kBucket,           // reads of the keys that share a bucket
   kListing,          // reads of all keys, from a snapshot
+  kLock,
+  kLease,
+  kSequence,
+};
+
+// The keys that one call of a protocol can reach.
+enum class Reach : uint8_t {
+  kDurable,
+  kOneStore,  // durable keys, or the ephemeral keys of one bucket
+  kAll,
 };
 
 struct Protocol {
@@ -25,6 +35,11 @@ struct Protocol {
   // Sends the call, and records the reply in it. The steps are final before a write leaves.
   Result<> (*send)(Actor&, Call&);
   bool (*accepts)(const Step&) = nullptr;  // null: the shape fixes the steps
+  Reach reach = Reach::kOneStore;
+  bool has_fences = false;
+  bool (*serves)(const ServiceStep&) = nullptr;  // null: all steps of its shape
+
+  bool is_of_keys() const { return shape < Shape::kLock; }
 };
 
 std::span<const Protocol> native_protocols();
@@ -32,6 +47,9 @@ std::span<const Protocol> v1_protocols();
 std::span<const Protocol> compat_protocols();
 std::span<const Protocol> script_protocols();
 std::span<const Protocol> redis_protocols();
+std::span<const Protocol> lock_protocols();
+std::span<const Protocol> lease_protocols();
+std::span<const Protocol> sequence_protocols();
 
 template <class T, std::same_as<T>... Others>
 bool is_any(T value, Others... others) {

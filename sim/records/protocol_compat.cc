@@ -4,6 +4,7 @@
 namespace kahuna::sim::records {
 namespace {
 
+using http::durability;
 using http::Fields;
 using http::Message;
 
@@ -35,17 +36,22 @@ Result<> compat_step(Actor& actor, http::Arrival& arrival, Step& step, const Fie
   const http::Method& method = *kByVerb.at(size_t(step.verb));
   Fields request = compat_condition(step.condition);
   request.insert(request.end(), session.begin(), session.end());
-  request.insert(request.end(), {{"Key", actor.name(step)}, {"Durability", http::kPersistent}});
+  request.insert(request.end(), {{"Key", actor.name(step)}, durability(is_ephemeral(step.key))});
   if (step.verb == Verb::kGet) request.emplace_back("Revision", -1);
   if (step.verb == Verb::kPut) request.emplace_back("Value", step.value);
   if (step.ttl_ms > 0) request.emplace_back("ExpiresMs", step.ttl_ms);
-  if (is_any(step.condition.kind, If::kExists, If::kValue)) arrival.route.uses_keys = false;
-  ASSIGN_OR_RETURN(const Message reply, arrival.call(method, request));
+  if (is_any(step.condition.kind, If::kExists, If::kValue) || is_ephemeral(step.key))
+    arrival.route.uses_keys = false;
+  const bool may_be_an_item = session.empty() && is_any(step.verb, Verb::kGet, Verb::kPut);
+  const http::Method& many = step.writes() ? http::kSetMany : http::kGetMany;
+  ASSIGN_OR_RETURN(const Message reply,
+                   may_be_an_item && !actor.round.has_pushed && actor.random.chance(1, 4)
+                       ? arrival.call_many(many, method, {request})[0]
+                       : arrival.call(method, request));
   const bool is_done = reply.type() == method.results[0];
   if (step.writes()) {
     step.is_done = is_done;
-    if (is_done && step.verb == Verb::kPut && session.empty())
-      step.revision = reply["Revision"].number;
+    if (is_done && step.verb == Verb::kPut) step.revision = reply["Revision"].number;
     return {};
   }
   step.before = is_done ? compat_entry(reply) : kAbsent;
@@ -74,6 +80,10 @@ Result<> compat_session(Actor& actor, Call& call) {
     (void)arrival.call(http::kRollBack, id);
     return not_committed();
   }
+  // The reply to a put names the revision of the commit, unless the session deletes the key again.
+  for (const Step& later : call.steps)
+    for (Step& step : call.steps)
+      if (later.verb == Verb::kDelete && step.key == later.key) step.revision.reset();
   ASSIGN_OR_RETURN(const Message reply, arrival.call(http::kCommit, id));
   return reply.type() == http::kCommitted ? Result<>() : not_committed();
 }
@@ -81,9 +91,11 @@ Result<> compat_session(Actor& actor, Call& call) {
 Result<> compat_items(Actor& actor, Call& call) {
   const Fields request{
       {"PrefixKey", call.is_snapshot ? actor.round.prefix() : actor.round.bucket(0)},
-      {"Durability", http::kPersistent}};
+      durability(call.is_ephemeral)};
   const http::Method& method = call.is_snapshot ? http::kListPrefix : http::kGetBucket;
-  ASSIGN_OR_RETURN(const Message page, actor.over_http(call).call(method, request));
+  http::Arrival arrival = actor.over_http(call);
+  arrival.route.uses_keys &= !call.is_ephemeral;
+  ASSIGN_OR_RETURN(const Message page, arrival.call(method, request));
   for (const Message& item : page.all("Items"))
     actor.note_item(call, item["Key"].text, compat_entry(item));
   return {};
@@ -94,7 +106,7 @@ Result<> compat_items(Actor& actor, Call& call) {
 std::span<const Protocol> compat_protocols() {
   static constexpr std::array kAll{
       Protocol{"compat", 5, Shape::kOneStep, compat_request, is_compat_request},
-      Protocol{"compat session", 5, Shape::kSteps, compat_session, is_compat_request},
+      Protocol{"compat session", 5, Shape::kSteps, compat_session, is_compat_request, Reach::kAll},
       Protocol{"compat bucket", 1, Shape::kBucket, compat_items},
       Protocol{"compat listing", 1, Shape::kListing, compat_items}};
   return kAll;

@@ -2,6 +2,7 @@
 #include "kahuna/client/counters.h"
 #include "kahuna/client/leases.h"
 #include "kahuna/client/transactions.h"
+#include "kahuna/txn/fence.h"
 #include "sim/records/protocol.h"
 
 namespace kahuna::sim::records {
@@ -87,7 +88,7 @@ Result<> native_plan(Actor& actor, Call& call) {
   for (const Step& step : call.steps) plan.then.push_back(convert(step));
   for (const Step& step : call.otherwise) plan.otherwise.push_back(convert(step));
   ASSIGN_OR_RETURN(const auto reply, await<Result<client::PlanReply>>(actor.s, [&](auto done) {
-                     client::carry_out(actor.issuer.host(), actor.native, plan, {},
+                     client::carry_out(actor.issuer.host(), actor.native(), plan, {},
                                        std::move(done));
                    }));
   call.guards_held = reply.held;
@@ -115,6 +116,8 @@ bool is_attempt_step(const Step& step) {
 
 // A scan answers the first `scanned` steps.
 Result<> run_attempt(Actor& actor, Call& call, size_t scanned, client::Transaction& attempt) {
+  for (const Condition& fence : call.guards)
+    attempt.require(actor.round.service_name(), Revision(fence.number));
   if (scanned > 0) {
     ASSIGN_OR_RETURN(const auto items, attempt.scan(actor.s, actor.round.bucket(0)));
     for (Step& step : std::span(call.steps).first(scanned)) step.before = kAbsent;
@@ -139,13 +142,15 @@ Result<> run_attempt(Actor& actor, Call& call, size_t scanned, client::Transacti
 
 Result<> native_transaction(Actor& actor, Call& call) {
   RandomStream& random = actor.random;
-  const size_t scanned = random.chance(1, 4) ? kBucketKeys : 0;
+  const bool may_scan = !call.is_ephemeral || call.steps[0].key < kNames + kBucketKeys;
+  const size_t scanned = may_scan && random.chance(1, 4) ? kBucketKeys : 0;
   prepend_scan(call, scanned);
   if (scanned > 0) call.protocol += " with a scan";
   const std::string bucket = actor.round.bucket(call.steps[0].key);
   const auto is_inside = [&](const Step& step) { return actor.round.bucket(step.key) == bucket; };
   client::TransactionOptions options;
-  if (std::ranges::all_of(call.steps, is_inside) && random.chance(2, 3)) {
+  if (call.is_ephemeral ||
+      (call.guards.empty() && std::ranges::all_of(call.steps, is_inside) && random.chance(2, 3))) {
     options.bucket = bucket;
     call.protocol += " in a bucket";
   } else if (random.chance(1, 4)) {
@@ -155,11 +160,21 @@ Result<> native_transaction(Actor& actor, Call& call) {
     options.isolation = client::Isolation::kSnapshot;
     call.protocol += " on a snapshot";
   }
-  RETURN_IF_ERROR(client::run(actor.s, actor.issuer.host(), actor.native, options,
-                              [&](Suspend, client::Transaction& attempt) {
-                                return run_attempt(actor, call, scanned, attempt);
-                              }));
-  return {};
+  bool is_retry = false;
+  const auto body = [&](Suspend s, client::Transaction& attempt) -> Result<> {
+    // A fence that fails is a conflict, so a retry must look at the lock.
+    if (std::exchange(is_retry, true) && !call.guards.empty()) {
+      ASSIGN_OR_RETURN(const bool is_held,
+                       txn::find_hold(s, actor.native(), actor.round.service_name(),
+                                      Revision(call.guards[0].number)));
+      if (!is_held) call.guards_held = false;
+      if (!is_held) return not_committed();
+    }
+    return run_attempt(actor, call, scanned, attempt);
+  };
+  const auto committed = client::run(actor.s, actor.issuer.host(), actor.native(), options, body);
+  if (committed && !call.guards.empty()) call.guards_held = true;
+  return committed || call.guards_held == false ? Result<>() : fail(committed.error());
 }
 
 Result<> native_scan(Actor& actor, Call& call) {
@@ -174,7 +189,7 @@ Result<> native_scan(Actor& actor, Call& call) {
 }
 
 Result<> native_listing(Actor& actor, Call& call) {
-  client::ListOptions options{.limit = uint32_t(actor.random.between(2, 2 * kKeys))};
+  client::ListOptions options{.limit = uint32_t(actor.random.between(2, 2 * kNames))};
   do {
     ASSIGN_OR_RETURN(const auto page,
                      actor.request<client::Listing>(client::list, actor.round.prefix(), options));
@@ -195,7 +210,7 @@ std::span<const Protocol> native_protocols() {
       Protocol{"native", 14, Shape::kOneStep, native_request, is_key_request},
       Protocol{"native plan", 8, Shape::kPlan, native_plan, is_plan_step},
       Protocol{"native transaction", 10, Shape::kReadsThenWrites, native_transaction,
-               is_attempt_step},
+               is_attempt_step, Reach::kOneStore, true},
       Protocol{"native scan", 2, Shape::kBucket, native_scan},
       Protocol{"native listing", 1, Shape::kListing, native_listing}};
   return kAll;

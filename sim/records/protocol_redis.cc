@@ -71,7 +71,7 @@ Result<> redis_watch(Actor& actor, Call& call) {
   CHECK_LT(number, int64_t{kWatchesMax});
   Call drawn{.protocol = "redis WATCH", .is_snapshot = true};
   redis::Command words{"WATCH"};
-  for (size_t key = 0; key < kKeys; ++key) {
+  for (size_t key = 0; key < kNames; ++key) {
     if (key != call.steps[0].key && actor.random.chance(3, 4)) continue;
     drawn.steps.push_back({.verb = Verb::kWatch, .key = key, .number = number});
     call.guards.push_back({If::kUnchanged, key, number});
@@ -117,13 +117,14 @@ Result<> redis_keys(Actor& actor, Call& call) {
 }  // namespace
 
 std::span<const Protocol> redis_protocols() {
+  constexpr Reach kDurable = Reach::kDurable;
   static constexpr std::array kAll{
-      Protocol{"redis", 16, Shape::kOneStep, redis_pipeline, has_redis_command},
-      Protocol{"redis pipeline", 4, Shape::kSteps, redis_pipeline, has_redis_command},
-      Protocol{"redis MULTI", 8, Shape::kSteps, redis_multi, has_redis_command},
-      Protocol{"redis watched MULTI", 7, Shape::kSteps, redis_watch, has_redis_command},
-      Protocol{"redis EVAL", 8, Shape::kSteps, redis_lua, has_redis_command},
-      Protocol{"redis KEYS", 1, Shape::kListing, redis_keys}};
+      Protocol{"redis", 16, Shape::kOneStep, redis_pipeline, has_redis_command, kDurable},
+      Protocol{"redis pipeline", 4, Shape::kSteps, redis_pipeline, has_redis_command, kDurable},
+      Protocol{"redis MULTI", 8, Shape::kSteps, redis_multi, has_redis_command, kDurable},
+      Protocol{"redis watched MULTI", 7, Shape::kSteps, redis_watch, has_redis_command, kDurable},
+      Protocol{"redis EVAL", 8, Shape::kSteps, redis_lua, has_redis_command, kDurable},
+      Protocol{"redis KEYS", 1, Shape::kListing, redis_keys, nullptr, kDurable}};
   return kAll;
 }
 

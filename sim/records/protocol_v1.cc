@@ -1,5 +1,6 @@
 // Calls through kahuna.v1, by gRPC or Connect. Most writes have a request id, and some are repeated.
 #include "kahuna/client/leases.h"
+#include "runtime/reason.h"
 #include "runtime/reason_texts.h"
 #include "sim/frontends/http/v1_client.h"
 #include "sim/records/protocol.h"
@@ -21,8 +22,9 @@ constexpr http::Method kV1Get = http::v1_method("/kahuna.v1.Keys/Get"),
                        kV1Commit = http::v1_method("/kahuna.v1.Transactions/Commit");
 
 Result<Message> send_v1(Actor& actor, const Call& call, const http::Method& method,
-                        const Fields& request) {
+                        Fields request) {
   http::Arrival arrival = actor.over_http(call);
+  if (call.is_ephemeral) request.emplace_back("ephemeral", 1);
   return call.writes() && &method != &kV1Read ? write_v1(arrival, method, request)
                                               : call_v1(arrival, method, request);
 }
@@ -56,10 +58,13 @@ Result<> v1_request(Actor& actor, Call& call) {
   constexpr std::array kByVerb{&kV1Get, &kV1Put, &kV1Delete, &kV1Extend, &kV1Add};
   Step& step = call.steps[0];
   Fields request = v1_fields(actor, step);
+  if (actor.random.chance(1, 8)) request[0].name = "raw_key";
   const bool is_stored = step.verb == Verb::kGet && actor.random.chance(1, 2);
   if (is_stored) request.emplace_back("stored_form", 1);
   const auto sent = send_v1(actor, call, *kByVerb.at(size_t(step.verb)), request);
   if (!sent) {
+    if (step.lease != 0 && sent.error().text == "not_found")
+      return fail(ErrorCode::kInvalid, Reason::kLeaseEnded, "the lease has ended");
     if (sent.error().text != (step.verb == Verb::kExtend ? "not_found" : "failed_precondition"))
       return fail(sent.error());
     if (step.verb == Verb::kGet && !is_stored) return fail(wrong_type_error({}));
@@ -139,6 +144,13 @@ Result<> v1_transaction(Actor& actor, Call& call) {
     commit.emplace_back("states", (*reply)["state"].text);
     return reply;
   };
+  if (call.writes() && actor.random.chance(1, 5)) {
+    const Message target = scanned > 0 ? Message("range", Fields{{"bucket", actor.round.bucket(0)}})
+                                       : Message("key", actor.name(call.steps[0]));
+    RETURN_IF_ERROR(
+        read({"take_locks", Fields{target, {"shared", int64_t(actor.random.below(2))}}}));
+    commit.emplace_back("locks", 1);
+  }
   if (scanned > 0) {
     ASSIGN_OR_RETURN(const Message page,
                      read({"range", Fields{{"bucket", actor.round.bucket(0)}}}));
@@ -154,8 +166,15 @@ Result<> v1_transaction(Actor& actor, Call& call) {
     step.before = v1_entry(actor, found["entries"]);
   }
   if (puts_all_reads(call) && actor.random.chance(1, 2)) commit.emplace_back("isolation", 1);
-  RETURN_IF_ERROR(send_v1(actor, call, kV1Commit, commit));
-  return {};
+  if (!call.writes() && call.guards.empty() && actor.random.chance(1, 2))
+    commit.emplace_back("read_only", 1);
+  for (const Condition& fence : call.guards)
+    commit.emplace_back("fences",
+                        Fields{{"lock", actor.round.service_name()}, {"token", fence.number}});
+  const auto committed = send_v1(actor, call, kV1Commit, commit);
+  if (!call.guards.empty() && (committed || committed.error().text == "failed_precondition"))
+    call.guards_held = committed.has_value();
+  return committed || call.guards_held ? Result<>() : fail(committed.error());
 }
 
 Result<> v1_listing(Actor& actor, Call& call) {
@@ -174,11 +193,11 @@ Result<> v1_listing(Actor& actor, Call& call) {
 }  // namespace
 
 std::span<const Protocol> v1_protocols() {
-  static constexpr std::array kAll{
-      Protocol{"v1", 6, Shape::kOneStep, v1_request, is_key_request},
-      Protocol{"v1 plan", 4, Shape::kPlan, v1_plan, is_plan_step},
-      Protocol{"v1 transaction", 4, Shape::kReadsThenWrites, v1_transaction, is_commit_step},
-      Protocol{"v1 listing", 1, Shape::kListing, v1_listing}};
+  static constexpr std::array kAll{Protocol{"v1", 6, Shape::kOneStep, v1_request, is_key_request},
+                                   Protocol{"v1 plan", 4, Shape::kPlan, v1_plan, is_plan_step},
+                                   Protocol{"v1 transaction", 4, Shape::kReadsThenWrites,
+                                            v1_transaction, is_commit_step, Reach::kDurable, true},
+                                   Protocol{"v1 listing", 1, Shape::kListing, v1_listing}};
   return kAll;
 }
 

@@ -30,6 +30,7 @@ std::string condition_text(const Condition& condition) {
                               "has a higher ttl",
                               "is unchanged since watch {1}"};
   if (condition.kind == If::kAlways) return "";
+  if (condition.kind == If::kHeld) return fmt::format(" if token {} holds", condition.number);
   return fmt::format(" if {} ", letter_of(condition.key)) +
          fmt::format(fmt::runtime(kTexts.at(size_t(condition.kind))), condition.value,
                      condition.number);
@@ -44,6 +45,7 @@ std::string steps_text(const std::vector<Step>& steps) {
 }  // namespace
 
 bool Call::writes() const {
+  if (service) return std::visit([](const auto& step) { return step.writes(); }, *service);
   return std::ranges::any_of(steps, &Step::writes) || std::ranges::any_of(otherwise, &Step::writes);
 }
 
@@ -51,14 +53,14 @@ std::string Round::prefix() const {
   return fmt::format("record{}-", number);
 }
 std::string Round::bucket(size_t key) const {
-  return prefix() + std::to_string(key < kBucketKeys ? 0 : key);
+  return prefix() + std::to_string(key % kNames < kBucketKeys ? 0 : key % kNames);
 }
 std::string Round::name(size_t key) const {
-  return bucket(key) + '/' + letter_of(key);
+  return bucket(key) + '/' + letter_of(key % kNames);
 }
 
 char letter_of(size_t key) {
-  return static_cast<char>('a' + key);
+  return static_cast<char>((is_ephemeral(key) ? 'A' : 'a') + (key % kNames));
 }
 
 std::string describe(const Seen& seen) {
@@ -71,15 +73,20 @@ std::string describe(const Seen& seen) {
   if (seen.expires) text += *seen.expires ? " ttl=some" : " ttl=none";
   if (seen.ttl_ms) text += " ttl=" + ttl_text(*seen.ttl_ms);
   if (seen.lease) text += fmt::format(" lease={}", *seen.lease);
+  if (seen.other_lease) text += fmt::format(" lease!={}", *seen.other_lease);
   if (seen.revision) text += fmt::format(" r{}", *seen.revision);
   if (seen.version) text += fmt::format(" v{}", *seen.version);
   return text;
 }
 
-std::string describe(const Step& step) {
+std::string verb_of(const Step& step) {
   constexpr std::array kVerbs{"get",  "put", "delete", "extend", "add",   "append",
                               "push", "pop", "rename", "copy",   "range", "watch"};
-  std::string text = fmt::format("{} {}", kVerbs.at(size_t(step.verb)), letter_of(step.key));
+  return kVerbs.at(size_t(step.verb));
+}
+
+std::string describe(const Step& step) {
+  std::string text = fmt::format("{} {}", verb_of(step), letter_of(step.key));
   if (step.has_target()) text += fmt::format(" to {}", letter_of(step.to));
   if (!step.value.empty()) text += " '" + step.value + "'";
   if (step.verb == Verb::kAdd || step.verb == Verb::kWatch) text += fmt::format(" {}", step.number);
@@ -97,6 +104,7 @@ std::string describe(const Call& call) {
   const bool is_done = call.outcome == Call::Outcome::kDone;
   std::string text = fmt::format("#{} [{}..{}ms] {}:", call.operation, call.began_ms,
                                  is_done ? std::to_string(call.ended_ms) : "?", call.protocol);
+  if (call.service) text += (call.is_ephemeral ? " ephemeral " : " ") + describe(*call.service);
   for (const Condition& guard : call.guards) text += condition_text(guard);
   if (!call.guards.empty() && call.guards_held) text += *call.guards_held ? " (true)" : " (false)";
   if (call.guards_held != false) text += steps_text(call.steps);

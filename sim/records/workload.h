@@ -1,4 +1,4 @@
-// The workload `records`: all protocols and all kinds of requests on a few shared keys.
+// The workload `records`, and its presets. README.md describes them.
 #pragma once
 
 #include "sim/workloads/family.h"
@@ -7,7 +7,11 @@
 namespace kahuna::sim::records {
 
 const Family* family();
-// If the run has this workload: bounds its arrivals, opens the ports, and attaches a transcript.
+// `ephemerals`, `expiry`, `leases` and `sequences` draw only some themes of it (draws.h).
+std::span<const Family* const> presets();
+bool is_drawn(const Workload& workload);
+
+// Bounds the rate, opens the ports and attaches a Transcript, if the run has any of these.
 void prepare(const Spec& spec, WorkloadState& state);
 
 }  // namespace kahuna::sim::records

@@ -49,6 +49,7 @@ class ChoiceDraws {
     records::prepare(spec_, state_);
     contention::prepare(spec_, state_,
                         focus == Focus::kContention && fault_list_ == "off" && run_.faults.empty());
+    if (run_.has_no_faults) state_.healthy_from = Time();
     fit_to_world(run_.cluster, state_.workload, run_.world);
     return std::move(run_);
   }

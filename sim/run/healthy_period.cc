@@ -54,7 +54,7 @@ std::optional<HealthyPeriod> HealthyPhase::run_after_healing(const std::vector<s
   workload.lull_every = workload.lull_length = Duration();
   workload.rate = std::max(workload.rate, kRateMin);
   cluster_.clients.replace(addresses_of_members());
-  const Time from = state_.now();
+  const Time from = state_.healthy_from.emplace(state_.now());
   const uint64_t events_max = world_.events() + kEventsMax;
   cluster_.clients.resume();
   await([&] { return world_.events() > events_max; }, kLength);
@@ -127,6 +127,7 @@ bool HealthyPhase::has_current_level() const {
 
 HealthyPeriod HealthyPhase::finish(Time from) {
   await_quiet_clients();
+  state_.healthy_from.reset();
   const WorldOptions& world = choices_.world;
   HealthyPeriod period{.from = from,
                        .to = state_.now(),
@@ -136,9 +137,8 @@ HealthyPeriod HealthyPhase::finish(Time from) {
                        .request_timeout = choices_.cluster.request_timeout,
                        .lowered = lowered_limits(choices_.cluster, drawn_)};
   if (world.disk.tail > 0) period.stall = world.disk.sync_max * world.disk.tail_factor;
-  Workload workload = drawn_;
-  period.has_quotas = workload.share_of(usage_family()) > 0;
-  period.has_session_locks = http::is_drawn(workload) || workload.share_of(records::family()) > 0;
+  period.has_quotas = state_.has_set_quotas;
+  period.has_session_locks = http::is_drawn(drawn_) || records::is_drawn(drawn_);
   period.lowered.level = !has_current_level();
   return period;
 }

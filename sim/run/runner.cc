@@ -432,6 +432,8 @@ class Run {
     report_.records = world_->trace().records();
     for (ProbeSite* site = first_probe_site(); site; site = site->next)
       report_.probes.emplace_back(site->name, site->hits.load());
+    for (const auto& [call, times] : state_.requests.counts())
+      report_.probes.emplace_back("call:" + call, times);
     std::sort(report_.probes.begin(), report_.probes.end());
     collect_faults();
     report_.spec += pacing_->decisions();

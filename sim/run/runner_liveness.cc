@@ -78,8 +78,6 @@ class Liveness {
     if (serves_all(cluster_, core_) && !transact()) return stalled("transaction");
     if (!perform(all_keys(), false)) return stalled("read");
     for (const Family* family : families()) {
-      // A key outlives a lease whose partition is lost.
-      if (family->name() == "leases" && !serves_all(cluster_, core_)) continue;
       family_ = family;
       if (!perform(keys_of(family), false)) return stalled("read");
     }

@@ -112,7 +112,7 @@ void ephemeral_keys_outlive_splits(Stage& s) {
   lose_power_everywhere(s);
   s.until("the first ephemeral store is counted as lost",
           [&] { return s.state(0, 1) && s.state(0, 1)->ephemeral_losses() > 0; });
-  for (const char* key : {"fleeting1", "fleeting4"}) {
+  for (const char* key : {"record0-0/a", "record1-2/c"}) {
     const uint64_t parent = s.owner(key);
     s.run(Duration::seconds(1));
     const size_t leader = s.settle(parent);

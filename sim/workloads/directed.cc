@@ -193,6 +193,14 @@ constexpr std::array kDirectedFocuses{
                       "fault.span_max=3s|10s storm-max-seconds=20 operation-records-max=1|65536 "
                       "time=30s rate=20 groups=1|2 founding-disturbed=on|off",
                   .faults = "crash power isolate partition"},
+    // Each start may find the journals of an earlier release, and merges them.
+    DirectedFocus{.name = "journal-merges",
+                  .percent = 1,
+                  .workloads = "counters",
+                  .steps = "another_layout+laid_out",
+                  .choices = "loops=2|3 journals-vary=on older-programs=0 fault.aimed=on "
+                             "fault.aimed.gap=200ms fault.crash=on fault.crash.every=500ms rate=30",
+                  .faults = "power"},
     DirectedFocus{.name = "copies",
                   .percent = 2,
                   .workloads = "counters locks",
@@ -223,7 +231,7 @@ constexpr std::array kDirectedFocuses{
                   .faults = "stall clog slow-link stall-disk"},
     DirectedFocus{.name = "thin-links",
                   .percent = 1,
-                  .workloads = "locks expiry",
+                  .workloads = "locks counters",
                   .steps = "forward+would_wait",
                   .choices = "value-bytes-max=20000 processes=200 clients=8 keys=300 mix.set=400 "
                              "rate=600 time=4s timeout=1s protocol=native net.place=city "

@@ -69,7 +69,7 @@ bool pins_another_workload(const Spec& spec, std::span<const std::string_view> a
 Focus draw_focus(Spec& spec, bool names_workloads, std::string& faults) {
   if ((names_workloads || !faults.empty()) && !spec.pinned("focus")) spec.pin("focus", "none");
   std::vector<Spec::Weighted> names{
-      {"none", 27},           {"contention", 3},   {"forgetting-splits", 3}, {"forgetting", 2},
+      {"none", 26},           {"contention", 3},   {"forgetting-splits", 3}, {"forgetting", 2},
       {"single-replicas", 2}, {"split-ranges", 2}, {"no-faults", 2}};
   for (const DirectedFocus& each : directed_focuses()) names.push_back({each.name, each.percent});
   const std::string name = spec.choice("focus", names);

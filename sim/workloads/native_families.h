@@ -8,13 +8,9 @@ namespace kahuna::sim {
 const Family* backups_family();
 const Family* usage_family();
 const Family* counters_family();
-const Family* ephemerals_family();
-const Family* expiry_family();
 const Family* greedy_family();
-const Family* leases_family();
 const Family* listings_family();
 const Family* locks_family();
-const Family* sequences_family();
 const Family* snapshots_family();
 const Family* watches_family();
 std::span<const Family* const> script_families();       // `scripts` and `turns`

@@ -23,6 +23,10 @@ class RequestLog {
   void add(Describe describe);
   std::vector<std::string> requests_of(OperationNumber number) const;
 
+  // A client has used this public operation or option (sim/cli/public_calls.h).
+  void count(const std::string& call) { ++counts_[call]; }
+  const std::map<std::string, uint64_t>& counts() const { return counts_; }
+
  private:
   struct Entry {
     EventNumber after;  // the last event of the history before it
@@ -32,6 +36,7 @@ class RequestLog {
   const History& history_;
   std::map<OperationNumber, uint64_t> fibers_;
   std::map<uint64_t, std::vector<Entry>> entries_;  // by fiber
+  std::map<std::string, uint64_t> counts_;
 };
 
 }  // namespace kahuna::sim

@@ -94,9 +94,11 @@ class UsageGenerator final : public Generator {
     if (kind < 8) return transact(arrival);
     if (kind < 11) return remove(key, arrival);
     if (kind < 18) return measure(arrival, draws.chance(1, 2));
-    if (kind < 19)
+    if (kind < 19) {
+      issuer_.state().has_set_quotas = true;
       return set(arrival, node::kQuotasWithPoliciesSetting,
                  encode(draw_quotas(draws, has_retention())));
+    }
     set(arrival, node::kBackupScheduleSetting,
         encode(node::BackupSchedule{
             .target = draws.chance(1, 3) ? "" : "/b", .every_seconds = 2, .kept = 1}));

@@ -155,6 +155,8 @@ struct WorkloadState {
   // Takes a client's plain stream. The result says whether its node runs and its bytes still arrive.
   std::function<std::function<bool()>(const Stream&)> monitor;
   bool stopped = false;
+  std::optional<Time> healthy_from;  // set while no fault is at work (sim/run/healthy_period.h)
+  bool has_set_quotas = false;
   Duration leaderless;  // so far (cluster/leaderless_time.h)
   ScheduledBackups scheduled_backups;
   World* world = nullptr;  // for checks that need the true state of a connection or a link

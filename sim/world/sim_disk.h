@@ -179,6 +179,10 @@ class SimDisk {
   DiskImage image() const;               // of what is durable
   void restore(const DiskImage& image);  // all of it durable
 
+  // `hook` gets each write of write_durably() whose file also has a durable name. It may be empty.
+  using DurableWriteHook = std::function<void(const std::string& path, uint64_t offset, ByteView)>;
+  void on_durable_write(DurableWriteHook hook) { durable_write_hook_ = std::move(hook); }
+
   bool unsynced() const { return dirty_inodes_ > 0; }
   uint64_t used_bytes() const { return used_pages_ * kPageBytes; }
   const DiskCounters& counters() const { return counters_; }
@@ -206,6 +210,7 @@ class SimDisk {
   static void drop_orphans(Names& names);
 
   DiskProfile profile_;
+  DurableWriteHook durable_write_hook_;
   RandomStream latency_random_, fault_random_, crash_random_;
   Names names_, durable_names_;
   std::vector<NameOp> pending_names_;

@@ -116,6 +116,8 @@ Result<size_t> SimDisk::write_durably(Inode& file, uint64_t offset, ByteView byt
   }
   file.durable_size = std::max(file.durable_size, std::min(file.size, offset + written));
   file.refresh_dirty();
+  if (durable_write_hook_ && durable_names_.contains(file.path))
+    durable_write_hook_(file.path, offset, bytes.first(written));
   return written;
 }
 

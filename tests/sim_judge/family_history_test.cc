@@ -1,9 +1,8 @@
-// The operations of families in history files, and the checks that need only a few of them.
+// The operations of families in history files.
 #include <gtest/gtest.h>
 
 #include <set>
 
-#include "kahuna/client/leases.h"
 #include "sim/run/runner.h"
 #include "sim/workloads/native_families.h"
 
@@ -55,17 +54,6 @@ TEST(FamilyHistory, ReadsBackEveryFamily) {
   }
   EXPECT_GE(seen.size(), 12U);
   EXPECT_EQ(read->pages().size(), written.pages().size());
-}
-
-TEST(LeaseChecker, RejectsAPutAfterTheRevocation) {
-  const Operation put{.family = leases_family(), .argument = 7, .function = Function::kWrite};
-  History history;
-  add_finished(history, put, "leased/0", {.done = true, .revision = 0});
-  add_finished(history, {.family = leases_family(), .function = Function::kDelete},
-               client::lease_name(7), {.done = true});
-  EXPECT_EQ(leases_family()->check(history).finding, Finding::kOk);
-  add_finished(history, put, "leased/0", {.done = true, .revision = 2});
-  EXPECT_EQ(leases_family()->check(history).finding, Finding::kViolation);
 }
 
 }  // namespace

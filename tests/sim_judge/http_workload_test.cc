@@ -32,8 +32,7 @@ TEST_P(HttpWorkload, EachKindOfOperationMostlySucceedsWithoutFaults) {
   for (const Operation& op : report->history.operations())
     if (op.family && op.arrival != kNoArrival)
       ++(op.is_ok() ? successes : failures)[std::string(op.family->function_of(op))];
-  for (const char* function : {"txn", "lock", "unlock", "create", "next", "lend", "extend", "find",
-                               "add", "count", "put-watched", "delete-watched", "event"})
+  for (const char* function : {"txn", "put-watched", "delete-watched", "event"})
     EXPECT_GT(successes[function], failures[function]) << function;
 }
 
@@ -53,7 +52,7 @@ TEST_P(HttpWorkload, EachModelReachesItsEndWithoutFaults) {
   std::map<std::string, uint64_t> hits;
   for (const ProbeSite* site = first_probe_site(); site; site = site->next)
     hits[site->name] += site->hits;
-  for (const char* model : {"keys", "sessions", "locks", "leases", "sequences", "holds", "pages",
+  for (const char* model : {"keys", "sessions", "holds", "pages",
                             "session_locks", "transactions"})
     EXPECT_GT(hits[std::string("sim_http_") + model + "_match"], 0U) << model;
 }

@@ -12,6 +12,7 @@ namespace {
 // Each call takes 10 ms, and begins after the one before it unless it is concurrent().
 Round round_of(std::vector<Call> calls) {
   Round round;
+  round.used.set(0);
   for (int64_t now = 0; Call& call : calls) {
     if (call.protocol != "concurrent") now += 20;
     if (call.outcome == Call::Outcome::kOpen) call.outcome = Call::Outcome::kDone;
@@ -23,8 +24,8 @@ Round round_of(std::vector<Call> calls) {
   return round;
 }
 
-bool passes(const Round& round) {
-  const Finding finding = check_round(round).finding;
+bool passes(const Round& round, const std::vector<Loss>& losses = {}) {
+  const Finding finding = check_round(round, losses).finding;
   EXPECT_NE(finding, Finding::kUndecided);
   return finding == Finding::kOk;
 }
@@ -109,7 +110,7 @@ TEST(RecordsChecker, LetsOnlyAnEndedLeaseTakeItsOwnKey) {
   Round kept = round_of({leased, call_of({.verb = Verb::kAdd, .number = 1}), get(kAbsent)});
   Round freed = round_of({leased, put("2"), get(kAbsent)});
   EXPECT_FALSE(passes(kept));
-  kept.leases[1].earliest_end_ms = freed.leases[1].earliest_end_ms = 0;
+  kept.leases[1].due_ms = freed.leases[1].due_ms = 0;
   EXPECT_TRUE(passes(kept));
   EXPECT_FALSE(passes(freed));
 }
@@ -161,8 +162,89 @@ TEST(RecordsChecker, RejectsAMissingOrWrongEvent) {
   EXPECT_FALSE(passes(round));
 }
 
+Call of(ServiceStep step) {
+  return {.service = std::move(step)};
+}
+Call lock(char owner, std::optional<int64_t> token, int64_t ttl_ms = kLongTtlMs) {
+  LockStep step{LockStep::Verb::kAcquire, owner, ttl_ms};
+  step.is_done = token.has_value();
+  if (token) step.holds = {{owner, token}};
+  return of(step);
+}
+
+TEST(RecordsChecker, RejectsASecondHolderAndATokenThatDoesNotRise) {
+  const Call unlock = of(LockStep{.verb = LockStep::Verb::kRelease, .is_done = true});
+  EXPECT_TRUE(accepts({lock('a', 4), lock('b', {}), lock('a', 4), unlock, lock('b', 9)}));
+  EXPECT_TRUE(accepts({lock('c', 4), lock('d', 5), lock('a', {})}));
+  EXPECT_TRUE(accepts({lock('a', 4, 15), lock('b', 5)}));
+  EXPECT_FALSE(accepts({lock('a', 4, 100), lock('b', 5)}));
+  EXPECT_FALSE(accepts({lock('a', 4), lock('c', 5)}));
+  EXPECT_FALSE(accepts({lock('a', 4), unlock, lock('b', 4)}));
+  EXPECT_FALSE(accepts({lock('a', {})}));
+  EXPECT_TRUE(
+      accepts({lock('a', 4), guard(If::kHeld, 4, true), unlock, guard(If::kHeld, 4, false)}));
+  EXPECT_FALSE(accepts({lock('a', 4), unlock, guard(If::kHeld, 4, true)}));
+}
+
+TEST(RecordsChecker, RejectsAGrantToAWaiterThatHasHungUp) {
+  Call gone = of(LockStep{.verb = LockStep::Verb::kAcquire, .owner = 'b', .ttl_ms = kLongTtlMs});
+  gone.outcome = Call::Outcome::kUnknown;
+  Round round =
+      round_of({lock('a', 4), gone, of(LockStep{.verb = LockStep::Verb::kRelease, .is_done = true}),
+                of(LockStep{.holds = {{'b', 5}}})});
+  EXPECT_TRUE(passes(round));
+  round.calls[1].ended = round.calls[1].began + 10;
+  EXPECT_FALSE(passes(round));
+}
+
+TEST(RecordsChecker, RejectsAKeyAfterTheReportedEndOfItsLease) {
+  const Call leased = call_of({.verb = Verb::kPut, .value = "1", .lease = 1});
+  const Call revoke = of(LeaseStep{.verb = LeaseStep::Verb::kRevoke, .is_done = true});
+  EXPECT_TRUE(accepts({leased, revoke, concurrent(get({.value = "1"})), get(kAbsent)}));
+  EXPECT_FALSE(accepts({leased, revoke, get({.value = "1"})}));
+  EXPECT_FALSE(accepts({revoke, leased}));
+  EXPECT_FALSE(accepts({revoke, revoke}));
+  EXPECT_FALSE(accepts({of(LeaseStep{.is_done = false})}));
+}
+
+TEST(RecordsChecker, RejectsARepeatedNumberAndAGapWithoutBlocks) {
+  using Kind = SequenceStep::Verb;
+  const auto next = [](int64_t number, bool may_skip, size_t key = 0) {
+    return of(SequenceStep{.verb = Kind::kNext,
+                           .idempotency_key = key,
+                           .may_skip = may_skip,
+                           .answer = SequenceStep::Answer::kDone,
+                           .first = number,
+                           .last = number});
+  };
+  const Call create = of(SequenceStep{.verb = Kind::kCreate});
+  for (const bool may_skip : {false, true}) {
+    EXPECT_TRUE(accepts({create, next(1, may_skip, 1), next(2, may_skip), next(1, may_skip, 1)}));
+    EXPECT_EQ(may_skip, accepts({create, next(1, may_skip), next(3, may_skip)}));
+    EXPECT_FALSE(accepts({create, next(1, may_skip), next(1, may_skip)}));
+    EXPECT_FALSE(accepts({create, next(1, may_skip, 1), next(2, may_skip, 1)}));
+  }
+}
+
+TEST(RecordsChecker, LetsAnEphemeralKeyVanishOnlyAtALoss) {
+  const auto loss_at = [](uint64_t event) {
+    return std::vector{Loss{event, partition::whole_space()}};
+  };
+  const Round round =
+      round_of({put("1", 0, kNames), get({.value = "1"}, kNames), get(kAbsent, kNames)});
+  EXPECT_FALSE(passes(round));
+  EXPECT_TRUE(passes(round, loss_at(55)));
+  EXPECT_FALSE(passes(round, loss_at(35)));
+  EXPECT_FALSE(passes(round, loss_at(75)));
+  EXPECT_FALSE(passes(round_of({put("1"), get(kAbsent)}), loss_at(35)));
+  // A late copy of the first put has run in the new store.
+  EXPECT_FALSE(
+      passes(round_of({put("1", 0, kNames), put("2", 0, kNames), get({.value = "1"}, kNames)}),
+             loss_at(35)));
+}
+
 TEST(RecordsChecker, ReportsASearchThatIsCutShort) {
-  EXPECT_EQ(check_round(round_of({put("1"), put("2")}), 1).finding, Finding::kUndecided);
+  EXPECT_EQ(check_round(round_of({put("1"), put("2")}), {}, 1).finding, Finding::kUndecided);
 }
 
 // The checker ignores refused calls, so a protocol whose requests are malformed would pass.
@@ -179,7 +261,7 @@ TEST(RecordsWorkload, CompletesCallsOfEveryProtocol) {
     for (const Round& round : report->history.records_transcript()->rounds)
       for (const Call& call : round.calls)
         std::erase_if(missing, [&](const Protocol* protocol) {
-          return call.protocol.starts_with(protocol->name) && call.outcome == Call::Outcome::kDone;
+          return call.way == protocol->name && call.outcome == Call::Outcome::kDone;
         });
   }
   for (const Protocol* protocol : missing) ADD_FAILURE() << protocol->name;

@@ -6,15 +6,21 @@
 #include "kahuna/partition/indexes/transactions.h"
 #include "runtime/probe.h"
 #include "sim/cluster/observers/carried_state.h"
+#include "sim/cluster/observers/journal_checker.h"
 #include "sim/cluster/observers/retry_checker.h"
 #include "sim/cluster/observers/version_checker.h"
+#include "sim/records/transcript.h"
 
 namespace kahuna::sim {
 
 // Sees the replicas of one process; lives as long as its node.
 class Observers::Watcher final : public node::Observer {
  public:
-  Watcher(Observers& all, size_t node) : all_(all), node_(node) {}
+  Watcher(Observers& all, size_t node) : all_(all), node_(node) {
+    all_.nodes_.disk(node).on_durable_write(
+        std::bind_front(&JournalChecker::on_durable_write, &journal_));
+  }
+  ~Watcher() override { all_.nodes_.disk(node_).on_durable_write({}); }
 
   // Promises are checked against what is durable at this moment.
   void on_send(const raft::Replica& replica, const raft::Message& message) override {
@@ -28,12 +34,17 @@ class Observers::Watcher final : public node::Observer {
     if (!promises) return;
     if (message.kind == raft::MessageKind::kAppendReply) all_.crashes_.on_acknowledgement(node_);
     on_step(replica);
+    if (auto wrong = journal_.on_send(message))
+      all_.run_.report("journal", machine_.name + ": " + *wrong);
     if (auto violation = all_.invariants_.sent(message)) all_.run_.report("raft", *violation);
   }
 
   void on_step(const raft::Replica& replica) override {
     for (ClusterListener* listener : all_.listeners_) listener->step(node_, replica);
     if (const node::NodeView* view = all_.views_[node_]) all_.check_floor(node_, *view);
+    if (auto wrong = journal_.on_step(replica))
+      all_.run_.report("journal", machine_.name + ": " + *wrong);
+    all_.losses_.on_step(node_, replica);
     if (all_.options_.repartitions.on && replica.status().stateless)
       all_.lineage_.lost_state(node_, replica.group());
     // The replica restarts with less than it promised. Its messages show any violation.
@@ -76,6 +87,7 @@ class Observers::Watcher final : public node::Observer {
                                    entry.index.value(), group.value(), entry.level.value()));
     if (group == node::kMetaPartition) all_.upgrades_.check_level(entry);
     follow_lineage(group, entry, state);
+    check_loss(entry, state);
     if (auto wrong = retries_.on_apply(entry, state)) all_.run_.report("lineage", *wrong);
     if (auto wrong = versions_.on_apply(entry, state)) all_.run_.report("version", *wrong);
     report_carried(group, carried_.on_apply(entry, const_cast<partition::StateMachine&>(state)));
@@ -100,6 +112,7 @@ class Observers::Watcher final : public node::Observer {
   }
 
   void on_state(NodeId, PartitionId group, const partition::StateMachine& state) override {
+    all_.losses_.on_load(node_, state);
     check_lineage(
         all_.lineage_.holds(node_, {state.applied().index, state.descriptor(), state.is_frozen()}));
     if (!state.applied().index || all_.run_.violation()) return;
@@ -142,6 +155,22 @@ class Observers::Watcher final : public node::Observer {
   void report_carried(PartitionId group, const CarriedState::Violation& violation) {
     if (violation)
       all_.run_.report("lineage", fmt::format("partition {}: {}", group.value(), *violation));
+  }
+
+  void check_loss(const raft::Entry& entry, const partition::StateMachine& state) {
+    const WorkloadState& workload = all_.workload_;
+    const bool may_hurry = workload.healthy_from != Time() ||
+                           all_.world_.world_options().disk.tail > 0 ||
+                           all_.options_.raft.log_bytes_max < ClusterOptions().raft.log_bytes_max;
+    const auto loss = all_.losses_.on_apply(entry, state, may_hurry);
+    if (!loss) return;
+    if (!loss->has_cause)
+      all_.run_.report("ephemeral",
+                       fmt::format("entry {} of partition {} counts the loss of its "
+                                   "ephemeral keys, and no fault explains that",
+                                   entry.index.value(), state.descriptor().id.value()));
+    if (records::Transcript* transcript = workload.history.records_transcript())
+      transcript->losses.push_back({workload.history.events(), loss->range});
   }
 
   void check_deadlines(const raft::Replica& replica) {
@@ -187,6 +216,7 @@ class Observers::Watcher final : public node::Observer {
   const Nodes::Slot& machine_ = all_.nodes_[node_];
   std::vector<bool> seen_;  // by partition
   CarriedState carried_;
+  JournalChecker journal_;
   RetryChecker retries_{all_.options_.operation_records_max, all_.options_.reply_kept_ms,
                         2 * all_.options_.value_bytes_max};
   VersionChecker versions_;
@@ -196,6 +226,7 @@ void Observers::before_start(size_t node) {
   for (ClusterListener* listener : listeners_) listener->process(node, true);
   applies_.restarted(node);
   lineage_.restarted(node);
+  watchers_[node].reset();
   watchers_[node] = std::make_unique<Watcher>(*this, node);
 }
 
@@ -212,6 +243,7 @@ void Observers::check_floor(size_t node, const node::NodeView& view) {
 
 void Observers::after_crash(size_t node) {
   views_[node] = nullptr;
+  losses_.on_exit(node);
   for (ClusterListener* listener : listeners_) listener->process(node, false);
   watchers_[node].reset();
 }

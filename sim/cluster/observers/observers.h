@@ -11,6 +11,7 @@
 #include "sim/cluster/observers/downtime_checker.h"
 #include "sim/cluster/observers/index_checker.h"
 #include "sim/cluster/observers/lineage.h"
+#include "sim/cluster/observers/loss_checker.h"
 #include "sim/cluster/observers/read_checker.h"
 
 namespace kahuna::sim {
@@ -31,11 +32,12 @@ class ClusterListener {
 
 class Observers {
  public:
-  Observers(World& world, const ClusterOptions& options, RunState& run, Nodes& nodes,
-            const Members& members, Upgrades& upgrades, const DiskFaults& disks,
+  Observers(World& world, const ClusterOptions& options, WorkloadState& workload, RunState& run,
+            Nodes& nodes, const Members& members, Upgrades& upgrades, const DiskFaults& disks,
             AimedCrashes& crashes)
       : world_(world),
         options_(options),
+        workload_(workload),
         run_(run),
         nodes_(nodes),
         members_(members),
@@ -63,6 +65,7 @@ class Observers {
 
   World& world_;
   const ClusterOptions& options_;
+  WorkloadState& workload_;
   RunState& run_;
   Nodes& nodes_;
   const Members& members_;
@@ -73,6 +76,7 @@ class Observers {
   raft::InvariantChecker invariants_;
   AppliedEntries applies_;
   ReadChecker reads_{applies_};
+  LossChecker losses_;
   LogTimes log_times_{[this](size_t node) {
     return LogTimes::Clocks{world_.clock(nodes_.handle(node)).monotonic(world_.now()),
                             world_.fastest_clock()};

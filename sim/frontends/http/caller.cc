@@ -204,6 +204,7 @@ std::optional<uint32_t> Caller::responsive_peer(const Connection& connection) co
 
 Call Caller::start(Route route, const Method& method, const Fields& request) {
   const Message message("", request);
+  count(method, request);
   route.uses_batches &= method.batch_type != 0;
   route.uses_keys &= !method.keys_verb.empty() && message["CoordinatorKey"].name.empty();
   Call call{&method, std::move(route), std::make_shared<Exchange>(), request,
@@ -231,6 +232,11 @@ Call Caller::start(Route route, const Method& method, const Fields& request) {
   return call;
 }
 
+void Caller::count(const Method& method, const Fields& request) {
+  for (const std::string& name : calls_in(method.rpc, request))
+    issuer_.state().requests.count(name);
+}
+
 void Caller::send(const Call& call) {
   call.route.link->connection->send(call.exchange);
 }
@@ -253,6 +259,7 @@ void Caller::send_in_batch(const Call& call, const Fields& request) {
       flush_batch(*link, *batch, rpc);
     });
   if (!opens) return;
+  count({.rpc = rpc}, {});
   const auto stream = std::make_shared<Exchange>(
       Exchange{.path = std::string(rpc), .headers = grpc_headers(), .keeps_sending = true});
   stream->on_change = [batch, &stream = *stream, &envelope] {
@@ -330,7 +337,8 @@ Result<Message> Caller::read_reply(const Call& call) {
     return fail(ErrorCode::kUnknown, "the outcome is not known");
   // A node whose clock leaps answers 408 to a request that has not arrived whole.
   if (exchange.end == Exchange::End::kNotSent || status == 503 || status == 408 ||
-      (status == 400 && call.method == &kListPrefix) || exchange.grpc_status == kUnavailable)
+      (status == 400 && (call.method == &kListPrefix || exchange.body.contains("quota"))) ||
+      exchange.grpc_status == kUnavailable)
     return fail(ErrorCode::kUnavailable, "the request was not executed");
   std::optional<Message> reply;
   if (call.route.uses_keys && (status == 200 || status == 404 || status == 412))

@@ -55,6 +55,8 @@ class Caller {
   std::unique_ptr<Connection> connect(size_t node, bool is_http2);
 
   Call start(Route route, const Method& method, const Fields& request);
+  // Notes the method and the request's fields as drawn (sim/cli/public_calls.h).
+  void count(const Method& method, const Fields& request);
   // For a call whose exchange is filled in already.
   static void send(const Call& call);
   // kUnknown: the exchange has not ended by the deadline.

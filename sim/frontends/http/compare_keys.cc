@@ -213,6 +213,8 @@ class BucketWithPast {
       put(key);
     }
     if (!streams) return;
+    test_.arrival.caller.count({.rpc = "/kahuna.v1.Keys/Watch"},
+                               joined(scope, {{"token", token_}}));
     const auto stream = test_.start(
         {.path = "/kahuna.v1.Keys/Watch",
          .headers = grpc_headers(),

@@ -101,6 +101,7 @@ Message Comparison::v1(std::string_view method, const Fields& request, bool may_
   const bool is_grpc = arrival.caller.is_grpc();
   const Exchange sent = v1_request(method, request);
   const Signature& signature = signature_of(sent.path);
+  arrival.caller.count({.rpc = sent.path}, request);
   Exchange response;
   Time began;
   const auto note_failure = [&] {

@@ -87,9 +87,7 @@ Fields joined(Fields first, const Fields& second);
 const Json& member(const Json& object, std::string_view name);
 
 // compare_services.cc
-void compare_locks(Comparison& test);
-void compare_leases(Comparison& test);
-void compare_sequence(Comparison& test);
+void compare_abandoned_waits(Comparison& test);
 void compare_holds(Comparison& test);
 void compare_pages(Comparison& test);
 // compare_keys.cc

@@ -6,6 +6,7 @@
 #include <array>
 #include <cctype>
 #include <map>
+#include <span>
 
 #include "kahuna/gateway/grpc/descriptors.h"
 #include "kahuna/text/encoding.h"
@@ -77,6 +78,26 @@ const FieldType* find_field(std::string_view type, std::string_view name) {
   return found == fields.end() ? nullptr : &*found;
 }
 
+bool is_v1(std::string_view rpc) {
+  return rpc.starts_with("/kahuna.v1.");
+}
+
+// Null stands for a request with all fields.
+void add_field_names(const std::string& type, const Fields* request,
+                     std::vector<std::string>& names) {
+  if (!schema().messages.contains(type)) return;  // it has no fields
+  for (const FieldType& field : fields_of(type)) {
+    const auto add = [&](const Fields* inner) {
+      names.push_back(type + "." + field.name);
+      if (field.kind == FieldType::kMessage) add_field_names(field.message, inner, names);
+    };
+    if (!request) add(nullptr);
+    for (const Message& given : request ? std::span(*request) : std::span<const Message>())
+      if (given.name == field.name && (field.kind != FieldType::kBool || given.number != 0))
+        add(&given.fields);
+  }
+}
+
 // Protobuf has three fields for a time or a session's id, and JSON one object.
 constexpr std::array<std::pair<std::string_view, std::string_view>, 3> kMomentParts{
     {{"Node", "n"}, {"Physical", "l"}, {"Counter", "c"}}};
@@ -129,6 +150,21 @@ std::vector<Message> Message::all(std::string_view field) const {
   for (const Message& each : fields)
     if (each.name == field) found.push_back(each);
   return found;
+}
+
+std::vector<std::string> calls_in(std::string_view rpc, const Fields& request) {
+  std::vector names{std::string(rpc)};
+  if (is_v1(rpc)) add_field_names(signature_of(rpc).request, &request, names);
+  return names;
+}
+
+std::vector<std::string> all_calls() {
+  std::vector<std::string> names;
+  for (const auto& [rpc, signature] : schema().methods) {
+    names.push_back(rpc);
+    if (is_v1(rpc)) add_field_names(signature.request, nullptr, names);
+  }
+  return names;
 }
 
 const Signature& signature_of(std::string_view rpc) {

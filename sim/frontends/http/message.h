@@ -41,6 +41,11 @@ const Signature& signature_of(std::string_view rpc);
 // The field of `envelope` that holds a message of this type.
 std::string field_with_type(std::string_view envelope, std::string_view type);
 
+// The method, and for kahuna.v1 each field that the request sets, such as "PutRequest.if_absent".
+std::vector<std::string> calls_in(std::string_view rpc, const Fields& request);
+// The same for all methods and fields.
+std::vector<std::string> all_calls();
+
 // `type` is the name of a message. The readers return nothing for malformed input.
 std::string to_protobuf(std::string_view type, const Fields& fields);
 std::optional<Message> from_protobuf(std::string_view type, std::string_view bytes);

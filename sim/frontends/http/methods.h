@@ -16,14 +16,14 @@ inline constexpr int64_t kSet = 0, kNotSet = 1, kExtended = 2, kGot = 3, kDelete
 inline constexpr int64_t kLockGranted = 0, kLockBusy = 1, kLockExtended = 2, kLockReleased = 3,
                          kLockShown = 4, kLockIsFree = 102, kLockOfAnother = 103;
 inline constexpr int64_t kSequenceDone = 0, kSequenceNotFound = 1, kSequenceExists = 2,
-                         kSequenceMustRetry = 5;
+                         kSequenceInvalid = 3, kSequenceExhausted = 4, kSequenceMustRetry = 5;
 inline constexpr int64_t kIfAbsent = 8, kIfRevision = 32, kPersistent = 1;
 
 struct Method {
   std::string_view rpc, route;
   int64_t batch_type = 0;  // 0: no batch stream carries it
   // Types that are results, and no errors. None: only the items of its reply have types.
-  std::array<std::optional<int64_t>, 3> results;
+  std::array<std::optional<int64_t>, 4> results;
   std::string_view keys_verb;  // for the same request at /v1/keys, outside of sessions
 };
 
@@ -80,10 +80,17 @@ inline constexpr Method kShowLock{
 inline constexpr Method kCreateSequence{
     "/Sequencer/CreateSequence", "/v1/sequences/create", 0, {kSequenceDone, kSequenceExists}};
 inline constexpr Method kNextValue{
-    "/Sequencer/NextSequenceValue", "/v1/sequences/next", 0, {kSequenceDone, kSequenceNotFound}};
-inline constexpr Method kReserveValues{"/Sequencer/ReserveSequenceRange",
-                                       "/v1/sequences/reserve",
-                                       0,
-                                       {kSequenceDone, kSequenceNotFound}};
+    "/Sequencer/NextSequenceValue",
+    "/v1/sequences/next",
+    0,
+    {kSequenceDone, kSequenceNotFound, kSequenceInvalid, kSequenceExhausted}};
+inline constexpr Method kReserveValues{"/Sequencer/ReserveSequenceRange", "/v1/sequences/reserve",
+                                       0, kNextValue.results};
+inline constexpr Method kUpdateSequence{"/Sequencer/UpdateSequence", "/v1/sequences/update", 0,
+                                        kNextValue.results};
+inline constexpr Method kShowSequence{
+    "/Sequencer/GetSequence", "/v1/sequences/get", 0, {kSequenceDone, kSequenceNotFound}};
+inline constexpr Method kDeleteSequence{"/Sequencer/DeleteSequence", "/v1/sequences/delete", 0,
+                                        kShowSequence.results};
 
 }  // namespace kahuna::sim::http

@@ -31,6 +31,9 @@ struct Arrival {
   void end(OperationNumber operation, const Result<Reply>& reply);
 };
 
+inline Message durability(bool is_ephemeral) {
+  return {"Durability", is_ephemeral ? 0 : kPersistent};
+}
 inline Fields read_request(const std::string& key) {
   return {{"Key", key}, {"Revision", -1}, {"Durability", kPersistent}};
 }
@@ -49,21 +52,10 @@ void run_script(Arrival& arrival);
 void run_plain_append(Arrival& arrival);
 void run_listing(Arrival& arrival);
 
-// services.cc
-void run_lock(Arrival& arrival);
-void run_sequence(Arrival& arrival);
-void run_expiry(Arrival& arrival);
-void run_counter(Arrival& arrival);
-
 // v1.cc
 void run_v1_transaction(Arrival& arrival);
 void run_v1_append(Arrival& arrival);
 void run_v1_listing(Arrival& arrival);
-void run_v1_counter(Arrival& arrival);
-void run_v1_lock(Arrival& arrival);
-
-// models.cc
-void run_model(Arrival& arrival);
 
 // watches.cc
 struct WatchPlan {

@@ -1,5 +1,4 @@
-// The operations of kahuna.v1. They use the keys, locks and counters of the older API, so the
-// checkers also compare the two.
+// The operations of kahuna.v1. They use the keys of the older API, so the checker also compares the two.
 #include <fmt/core.h>
 
 #include <set>
@@ -7,17 +6,13 @@
 #include "runtime/probe.h"
 #include "sim/frontends/http/recorded.h"
 #include "sim/frontends/http/v1_client.h"
-#include "sim/workloads/native_families.h"
 
 namespace kahuna::sim::http {
 namespace {
 
 constexpr Method kV1Get = v1_method("/kahuna.v1.Keys/Get"),
                  kV1Put = v1_method("/kahuna.v1.Keys/Put"),
-                 kV1Add = v1_method("/kahuna.v1.Keys/Add"),
                  kV1List = v1_method("/kahuna.v1.Keys/List"),
-                 kV1Acquire = v1_method("/kahuna.v1.Locks/Acquire"),
-                 kV1Release = v1_method("/kahuna.v1.Locks/Release"),
                  kV1Run = v1_method("/kahuna.v1.Transactions/Run"),
                  kV1Read = v1_method("/kahuna.v1.Transactions/Read"),
                  kV1Commit = v1_method("/kahuna.v1.Transactions/Commit"),
@@ -71,7 +66,7 @@ class V1Transaction {
     }
     Fields commit = states_;
     for (const std::string& key : written) {
-      txn.note_append(key);
+      txn.note_append(written_key_ = key);
       commit.push_back(put_step("writes", key, txn.value_of(key).value_or("")));
     }
     // A transaction without writes has no recorded outcome.
@@ -100,6 +95,7 @@ class V1Transaction {
       request.emplace_back("state", states_[0].text);
     } else if (!retry_.empty()) {
       retry_.emplace_back("read_only", has_written_ ? 0 : 1);
+      if (has_written_ && !written_key_.empty()) retry_.emplace_back("written_keys", written_key_);
       request.emplace_back("retry", retry_);
     }
     if (locks_ && arrival_.random.chance(2, 3)) {
@@ -121,6 +117,7 @@ class V1Transaction {
   bool writes_, has_written_ = false, renews_ = false;
   const bool chains_states_, locks_;
   Fields states_, retry_;
+  std::string written_key_;  // one of the last commit
 };
 
 Result<> append_by_condition(Arrival& arrival, Recorded& txn) {
@@ -185,42 +182,6 @@ void run_v1_append(Arrival& arrival) {
 void run_v1_listing(Arrival& arrival) {
   Recorded txn(arrival, 's');
   txn.end(list_in_pages(arrival, txn));
-}
-
-void run_v1_counter(Arrival& arrival) {
-  const std::string key = "http-count/0";
-  const int64_t amount = arrival.draw(1, uint64_t{1} << 40);
-  const OperationNumber add =
-      arrival.begin(counters_family(), Function::kRead, key, {.writes = true, .argument = amount});
-  const Result<Message> reply = write_v1(arrival, kV1Add, {{"key", key}, {"amount", amount}});
-  if (!reply) return arrival.end(add, fail(reply.error()));
-  arrival.end(add, Reply{.done = true,
-                         .revision = (*reply)["revision"].number,
-                         .value = (*reply)["value"].number});
-}
-
-// Waits for a lock, and releases it at once.
-void run_v1_lock(Arrival& arrival) {
-  constexpr int64_t kTtlMs = 3'000, kTrustedPercent = 65;  // as in services.cc
-  const std::string name = fmt::format("http-lock{}", arrival.random.below(2));
-  const Fields owner{{"name", name}, {"owner", fmt::format("owner{}", arrival.fresh_value())}};
-  const auto begin = [&](Function function) {
-    return arrival.begin(locks_family(), function, name, {.value = arrival.fresh_value()});
-  };
-  Fields request = owner;
-  request.insert(request.end(), {{"ttl_ms", kTtlMs}, {"wait_ms", arrival.draw(0, 1'500)}});
-  const Time until = arrival.caller.now() + Duration::millis(kTtlMs) * kTrustedPercent / 100;
-  const OperationNumber take = begin(Function::kWrite);
-  const Result<Message> taken = call_v1(arrival, kV1Acquire, request);
-  if (!taken && taken.error().code == kV1Refusal) return arrival.end(take, Reply());
-  if (!taken) return arrival.end(take, fail(taken.error()));
-  if (arrival.caller.now() >= until)
-    return arrival.end(take, fail(ErrorCode::kUnknown, "the lock may have expired by now"));
-  arrival.end(take, Reply{.done = true, .revision = (*taken)["token"].number});
-  const OperationNumber release = begin(Function::kDelete);
-  const Result<Message> released = write_v1(arrival, kV1Release, owner);
-  arrival.end(release, released ? Result<Reply>(Reply{.done = (*released)["released"].number != 0})
-                                : fail(released.error()));
 }
 
 }  // namespace kahuna::sim::http

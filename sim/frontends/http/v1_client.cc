@@ -12,6 +12,8 @@
 namespace kahuna::sim::http {
 namespace {
 
+constexpr std::string_view kStoreLost = "store-lost";
+
 struct V1Status {
   int grpc_status;
   std::string_view connect_code;
@@ -20,6 +22,7 @@ struct V1Status {
 // Runs keep old versions only briefly, and a read of a snapshot that is gone is invalid.
 constexpr std::array kV1Statuses{V1Status{2, "unknown", ErrorCode::kUnknown},
                                  V1Status{3, "invalid_argument", ErrorCode::kInvalid},
+                                 V1Status{6, "already_exists", kV1Refusal},
                                  V1Status{9, "failed_precondition", kV1Refusal},
                                  V1Status{10, "aborted", kV1Refusal},
                                  V1Status{12, "unimplemented", ErrorCode::kVersion},
@@ -32,9 +35,14 @@ Result<Message> read_v1_reply(Caller& caller, const Method& method, Exchange& ex
     return fail(ErrorCode::kUnknown, "no reply has come");
   if (exchange.end == Exchange::End::kNotSent || exchange.status == 503 || exchange.status == 408)
     return fail(ErrorCode::kUnavailable, "the request was not executed");
-  constexpr int kNotFound = 5;  // the key of an extension, or the lease of a put
+  if ((exchange.grpc_message + exchange.body).contains("keys were lost after this request began"))
+    return fail(ErrorCode::kUnavailable, std::string(kStoreLost));
+  if ((exchange.grpc_message + exchange.body).contains(kOwnerHasGivenUp))
+    return fail(kV1Refusal, "failed_precondition");
+  constexpr int kNotFound = 5;  // a lease, a sequence, or the key of an extension
   if ((method.rpc.ends_with("/Extend") || method.rpc.ends_with("/Put") ||
-       method.rpc.ends_with("/Commit")) &&
+       method.rpc.ends_with("/Commit") || method.rpc.contains("Leases/") ||
+       method.rpc.contains("Sequences/")) &&
       (exchange.grpc_status == kNotFound || exchange.body.starts_with(R"({"code":"not_found")")))
     return fail(kV1Refusal, "not_found");
   for (const V1Status& status : kV1Statuses)
@@ -57,11 +65,29 @@ bool is_final(const Result<Message>& reply) {
 // A node repeats a script, a plan or an addition after a conflict, so these are never aborted.
 bool is_result(const Method& method, const Error& error) {
   const bool is_repeated = method.rpc.ends_with("/Run") || method.rpc.ends_with("/Add");
-  return error.code == kV1Refusal && (error.text != "aborted" || !is_repeated);
+  // The model of a sequence knows which of its requests are invalid.
+  return (error.code == kV1Refusal && (error.text != "aborted" || !is_repeated)) ||
+         error.text == kStoreLost ||
+         (error.code == ErrorCode::kInvalid &&
+          (method.rpc.ends_with("/Next") || method.rpc.ends_with("/Alter")));
 }
 
 std::string text_of_result(const Result<Message>& reply) {
   return reply ? "ok" + text_of_fields(reply->fields) : reply.error().text;
+}
+
+std::shared_ptr<Exchange> v1_exchange(Caller& caller, const Method& method, const Fields& request) {
+  caller.count(method, request);
+  const std::string body = to_protobuf(signature_of(method.rpc).request, request);
+  auto exchange =
+      std::make_shared<Exchange>(Exchange{.path = std::string(method.rpc),
+                                          .headers = {{"content-type", "application/proto"}},
+                                          .output = body});
+  if (caller.is_grpc()) {
+    exchange->headers = grpc_headers();
+    exchange->output = framed(body);
+  }
+  return exchange;
 }
 
 }  // namespace
@@ -83,16 +109,9 @@ Result<Message> call_v1(Arrival& arrival, const Method& method, const Fields& re
   Caller& caller = arrival.caller;
   if (caller.is_stopped()) return fail(ErrorCode::kUnavailable, "the client has stopped");
   if (arrival.random.chance(1, 2)) arrival.route = caller.draw_route(arrival.random);
-  const Call call{&method, arrival.route, std::make_shared<Exchange>(), request,
+  const Call call{&method, arrival.route, v1_exchange(caller, method, request), request,
                   caller.issuer().state().now()};
   Exchange& exchange = *call.exchange;
-  exchange.path = method.rpc;
-  exchange.output = to_protobuf(signature_of(method.rpc).request, request);
-  exchange.headers = {{"content-type", "application/proto"}};
-  if (caller.is_grpc()) {
-    exchange.headers = grpc_headers();
-    exchange.output = framed(exchange.output);
-  }
   Caller::send(call);
   RETURN_IF_ERROR(caller.await_end(arrival.s, call));
   Result<Message> reply = read_v1_reply(caller, method, exchange);
@@ -128,6 +147,8 @@ Result<Message> write_v1(Arrival& arrival, const Method& method, Fields request)
     SOMETIMES(v1_retry_learns_the_outcome);
     reply = std::move(again);
   }
+  // The next id has a later watermark.
+  if (!reply && reply.error().text == kStoreLost) arrival.caller.watermark = 0;
   if (!is_final(reply) || !arrival.random.chance(1, 4)) return reply;
   const Result<Message> again = call_v1(arrival, method, request);
   if (is_final(again) && text_of_result(reply) != text_of_result(again))
@@ -135,6 +156,15 @@ Result<Message> write_v1(Arrival& arrival, const Method& method, Fields request)
         fmt::format("{} gets another result under the same request id: first {}, then {}",
                     method.rpc, text_of_result(reply), text_of_result(again)));
   return reply;
+}
+
+void send_v1_and_hang_up(Arrival& arrival, const Method& method, const Fields& request,
+                         Duration after) {
+  Caller& caller = arrival.caller;
+  const auto connection = caller.connect(arrival.random.below(caller.issuer().endpoints().size()),
+                                         caller.is_grpc() || arrival.random.chance(1, 2));
+  connection->send(v1_exchange(caller, method, request));
+  arrival.s.sleep_until(caller.now() + after);
 }
 
 }  // namespace kahuna::sim::http

@@ -19,12 +19,10 @@ struct MixEntry {
   uint64_t weight;
   void (*run)(Arrival&);
 };
-constexpr std::array kMix{
-    MixEntry{36, run_session},   MixEntry{6, run_script},          MixEntry{6, run_plain_append},
-    MixEntry{8, run_listing},    MixEntry{14, run_watched_write},  MixEntry{6, run_lock},
-    MixEntry{5, run_sequence},   MixEntry{8, run_expiry},          MixEntry{5, run_counter},
-    MixEntry{6, run_model},      MixEntry{14, run_v1_transaction}, MixEntry{10, run_v1_append},
-    MixEntry{2, run_v1_listing}, MixEntry{3, run_v1_counter},      MixEntry{3, run_v1_lock}};
+constexpr std::array kMix{MixEntry{36, run_session},       MixEntry{6, run_script},
+                          MixEntry{6, run_plain_append},   MixEntry{8, run_listing},
+                          MixEntry{14, run_watched_write}, MixEntry{14, run_v1_transaction},
+                          MixEntry{10, run_v1_append},     MixEntry{2, run_v1_listing}};
 constexpr uint64_t kMixWeight = [] {
   uint64_t sum = 0;
   for (const MixEntry& entry : kMix) sum += entry.weight;
@@ -106,10 +104,16 @@ class HttpGenerator final : public Generator {
 
   // All hosts together begin one comparison in two seconds, or three in a directed run.
   void compare_if_due(uint64_t arrival, RandomStream random) {
-    constexpr std::array kModels{compare_keys,          compare_keys,         compare_session,
-                                 compare_session,       compare_locks,        compare_leases,
-                                 compare_sequence,      compare_holds,        compare_pages,
-                                 compare_session_locks, compare_transactions, compare_transactions,
+    constexpr std::array kModels{compare_keys,
+                                 compare_keys,
+                                 compare_session,
+                                 compare_session,
+                                 compare_abandoned_waits,
+                                 compare_holds,
+                                 compare_pages,
+                                 compare_session_locks,
+                                 compare_transactions,
+                                 compare_transactions,
                                  compare_rival_sessions};
     constexpr uint64_t kUsersMax = 6;  // of all hosts; their record must fit into a small segment
     const Workload& workload = issuer_.state().workload;
@@ -202,7 +206,8 @@ const Family* grpc_family() {
 void draw_users(Spec& spec) {
   // Each connection costs a handshake, so these runs are small.
   constexpr std::string_view kPins =
-      "secure=on,rest=200,etcd=50,grpc=0,redis=0,records=0,models=0,older-programs=0,"
+      "secure=on,rest=200,etcd=50,grpc=0,redis=0,records=20,models=0,older-programs=0,"
+      "ephemerals=0,expiry=0,leases=0,sequences=0,"
       "rate=10,clients=1,processes=10,nodes=3,time=25s,timeout=5s,lulls=off,bursts=off,"
       "replace-clients=off,sessions-spare=0,http-idle-ms=180000";
   if (!spec.flag("users", 7, 100)) {

@@ -112,7 +112,10 @@ std::vector<Value> Connection::exchange(Suspend s, std::span<const Command> comm
           lines.push_back(host + "> " + describe(sent[i]) + " -> " + describe((*logged)[i]));
         return lines;
       });
-  for (const Command& command : commands) unsent_ += encode(command);
+  for (const Command& command : commands) {
+    unsent_ += encode(command);
+    if (!command.empty()) issuer_.state().requests.count(call_name(command[0]));
+  }
   on_writable();
   wait(s, [&] { return replies_.size() >= commands.size(); });
   std::vector<Value> replies = std::exchange(replies_, {});

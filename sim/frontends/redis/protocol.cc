@@ -58,6 +58,13 @@ std::vector<Value> flatten(const Value& value) {
   return values;
 }
 
+std::string call_name(std::string_view command) {
+  std::string name = "redis.";
+  for (const char letter : command)
+    name += std::isgraph(uint8_t(letter)) ? char(std::tolower(letter)) : '?';
+  return name;
+}
+
 Command command_of(std::string_view text) {
   return split_list(text, ' ');
 }

@@ -58,6 +58,8 @@ std::string full_text(const std::string& word);
 
 // Splits "SET a 1" at its blanks.
 Command command_of(std::string_view text);
+// The row of a command in sim/cli/public_calls.h.
+std::string call_name(std::string_view command);
 std::string encode(const Command& command);
 // Takes one reply from the front of `bytes`. None: it is not whole yet, and `bytes` is unspecified.
 // A type in the form of the other version is kMalformed.
