@@ -2,16 +2,20 @@
 #pragma once
 
 #include <cstdlib>
-#include <string_view>
+#include <string>
 
 namespace kahuna {
 
-// The environment names one bug, or none. The processes of a campaign inherit it.
-inline const std::string_view kPlantedBug = [] {
-  const char* name = std::getenv("KAHUNA_MUTANT");
-  return name != nullptr ? name : "";
-}();
+// The environment names the bugs, with commas between them. The processes of a campaign inherit it.
+inline bool is_planted(const std::string& bug) {
+  const char* names = std::getenv("KAHUNA_MUTANT");
+  return names != nullptr && ("," + std::string(names) + ",").contains("," + bug + ",");
+}
 
 }  // namespace kahuna
 
-#define MUTANT(name) (::kahuna::kPlantedBug == #name)
+#define MUTANT(name)                                       \
+  ([] {                                                    \
+    static const bool is_on = ::kahuna::is_planted(#name); \
+    return is_on;                                          \
+  }())
