@@ -198,10 +198,12 @@ class ChoiceDraws {
   void make_room_for_contention() {
     uint32_t& share = state_.workload.share_of(contention::family());
     ClusterOptions& cluster = run_.cluster;
-    if (share > 0 && !options_.workload.empty())
+    if (share > 0 && !options_.workload.empty()) {
       cluster.sessions_spare = 0;
-    else if (cluster.sessions_spare > 0 || cluster.requests_max < ClusterOptions().requests_max)
+      if (!spec_.pinned("requests-max")) cluster.requests_max = ClusterOptions().requests_max;
+    } else if (cluster.sessions_spare > 0 || cluster.requests_max < ClusterOptions().requests_max) {
       share = 0;
+    }
     if (share > 0) cluster.has_small_window = false;
   }
 
