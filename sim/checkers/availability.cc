@@ -47,6 +47,13 @@ struct Failure {
     return !is(Api::kNative) && !is(ErrorCode::kTimeout) &&
            says_any({"not sent", "NOTSENT", "no reply", "REFUSED_STREAM"});
   }
+  // An abandoned session keeps its locks until its timeout.
+  bool is_beside_a_session() const {
+    constexpr Duration kSessionTimeoutMax = Duration::seconds(5);
+    return std::ranges::any_of(period.session_calls, [this](Time call) {
+      return call <= request.ended && request.began <= call + kSessionTimeoutMax;
+    });
+  }
 
   // An operation that a vanished client has left open is no load.
   int64_t open_at(Time time) const {
@@ -98,7 +105,7 @@ bool is_timeout_under_load(const Failure& failure) {
   if (!is_timeout(failure)) return false;
   const HealthyPeriod& period = failure.period;
   const Duration transaction = time_of_a_transaction(period);
-  const Duration held = period.has_session_locks ? kLongestSession : kPausedClient;
+  const Duration held = failure.is_beside_a_session() ? kLongestSession : kPausedClient;
   if (failure.lasted() >= held + period.stall + transaction * failure.load()) return false;
   // Every wait ends a margin before the deadline, so only replication can still be under way.
   constexpr int64_t kStepsOfACommit = 4;
@@ -135,7 +142,7 @@ bool meets_the_lock_of_a_session(const Failure& failure) {
   const bool writes = path.starts_with("/KeyValuer/TrySet") ||
                       path.starts_with("/KeyValuer/TryDelete") ||
                       path.starts_with("/KeyValuer/TryExtend");
-  return failure.period.has_session_locks && failure.is(Api::kHttp) &&
+  return failure.is_beside_a_session() && failure.is(Api::kHttp) &&
          failure.lasted() < Duration::seconds(1) + time_of_a_transaction(failure.period) &&
          ((writes && failure.says("MustRetry")) ||
           failure.says_any({"has locked", "type 102 Transaction aborted: another one"}));

@@ -10,6 +10,7 @@
 
 #include <optional>
 #include <string_view>
+#include <vector>
 
 #include "sim/checkers/checker.h"
 
@@ -34,7 +35,8 @@ struct HealthyPeriod {
   Duration retention = Duration::seconds(600);
   Duration request_timeout = Duration::seconds(10);  // of a node, for requests that name none
   LoweredLimits lowered;
-  bool has_quotas = false, has_session_locks = false;  // some workload of the run sets them
+  bool has_quotas = false;          // a client has set one
+  std::vector<Time> session_calls;  // of sessions and interactive transactions over HTTP
 
   bool covers(Time began, Time ended) const { return from <= began && ended <= to; }
 };

@@ -7,6 +7,18 @@
 #include "sim/records/options.h"
 
 namespace kahuna::sim::records {
+namespace {
+
+// The waiter may be the call itself. A wait without an outcome may still be in the queue.
+bool meets_a_waiter(const Round& round, const Call& call) {
+  return std::ranges::any_of(round.calls, [&](const Call& other) {
+    const auto* lock = other.service ? std::get_if<LockStep>(&*other.service) : nullptr;
+    return lock && lock->wait_ms > 0 && other.is_ephemeral == call.is_ephemeral &&
+           (other.ended >= call.began || other.outcome != Call::Outcome::kDone);
+  });
+}
+
+}  // namespace
 
 Call& Actor::begin(Call call) {
   History& history = issuer.state().history;
@@ -43,7 +55,7 @@ void Actor::end(Call& call, Result<> outcome) {
     outcome = {};
   }
   if (auto* lock = call.service ? std::get_if<LockStep>(&*call.service) : nullptr)
-    lock->may_be_last = lock->verb == LockStep::Verb::kAcquire && round.has_waited;
+    lock->may_be_last = lock->verb == LockStep::Verb::kAcquire && meets_a_waiter(round, call);
   if (!outcome) {
     const bool is_unknown = did_it_happen(outcome.error().code) == Happened::kUnknown;
     if (!is_unknown) call.ended = history.events() + 1;

@@ -72,7 +72,6 @@ LockStep draw_lock_step(Actor& actor, const Mix& mix) {
   step.ttl_ms =
       random.chance(1, 2) ? actor.short_ttl_ms() : kLongTtlMs * draw_between(random, 1, 9);
   if (step.verb != kAcquire || !mix.waits || random.chance(1, 3)) return step;
-  actor.round.has_waited = true;
   step.hangs_up = random.chance(1, 6) && !actor.workload().limits.refuses_sessions;
   step.wait_ms = step.hangs_up ? 5'000 : actor.short_ttl_ms();
   return step;

@@ -169,7 +169,6 @@ struct Round {
   std::bitset<kKeys> used;
   std::bitset<2> used_locks;  // the durable one, and the ephemeral one
   bool has_pushed = false;    // so a key may be a list
-  bool has_waited = false;    // for a lock
   bool has_sequence = false;  // by the last reply
 
   std::string prefix() const;

@@ -98,22 +98,29 @@ std::span<const Family* const> presets() {
   const auto preset = [](const std::string& name, Family::Shares shares,
                          std::vector<Family::NamedFunction> stored) {
     stored.insert(stored.end(), {{name + "-write", kWrite, true}, {name + "-read", kWrite}});
-    return FamilyOf<RecordsGenerator>({.name = name, .functions = std::move(stored)}, std::move(shares),
+    return FamilyOf<RecordsGenerator>({.name = name, .functions = std::move(stored)},
+                                      std::move(shares),
                                       [](const History&, const Family*) { return Judgement(); });
   };
   static const auto ephemerals = preset("ephemerals", {{0, 70}, {10, 15}, {60, 15}},
-      {{"put-ephemeral", kExists, true}, {"delete-ephemeral", kDelete, true}, {"get-ephemeral", kRead}});
-  static const auto expiry = preset("expiry", {{0, 60}, {10, 20}, {60, 15}, {400, 5}},
-      {{"lend", kDelete, true}, {"extend", kExists, true}, {"find", kRead}});
+                                        {{"put-ephemeral", kExists, true},
+                                         {"delete-ephemeral", kDelete, true},
+                                         {"get-ephemeral", kRead}});
+  static const auto expiry =
+      preset("expiry", {{0, 60}, {10, 20}, {60, 15}, {400, 5}},
+             {{"lend", kDelete, true}, {"extend", kExists, true}, {"find", kRead}});
   static const auto leases = preset("leases", {{0, 70}, {10, 20}, {60, 10}},
-      {{"put-under-lease", kRead, true}, {"revoke", kDelete, true}, {"lease", kExists, true}, {"see", kRead}});
+                                    {{"put-under-lease", kRead, true},
+                                     {"revoke", kDelete, true},
+                                     {"lease", kExists, true},
+                                     {"see", kRead}});
   static const auto sequences = preset("sequences", {{0, 70}, {10, 15}, {60, 15}},
-      {{"next", kRead, true}, {"create", kDelete, true}});
+                                       {{"next", kRead, true}, {"create", kDelete, true}});
   static const std::array<const Family*, 4> all{&ephemerals, &expiry, &leases, &sequences};
   return all;
 }
 
-bool is_drawn(const Workload& workload) {
+static bool is_drawn(const Workload& workload) {
   const auto has_share = [&](const Family* each) {
     return workload.shares[std::ranges::find(families(), each) - families().begin()] > 0;
   };

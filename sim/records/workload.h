@@ -9,7 +9,6 @@ namespace kahuna::sim::records {
 const Family* family();
 // `ephemerals`, `expiry`, `leases` and `sequences` draw only some themes of it (draws.h).
 std::span<const Family* const> presets();
-bool is_drawn(const Workload& workload);
 
 // Bounds the rate, opens the ports and attaches a Transcript, if the run has any of these.
 void prepare(const Spec& spec, WorkloadState& state);

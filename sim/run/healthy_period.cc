@@ -3,10 +3,7 @@
 #include <algorithm>
 
 #include "runtime/probe.h"
-#include "sim/frontends/http/workload.h"
-#include "sim/records/workload.h"
 #include "sim/run/runner_liveness.h"
-#include "sim/workloads/native_families.h"
 
 namespace kahuna::sim {
 namespace {
@@ -138,7 +135,7 @@ HealthyPeriod HealthyPhase::finish(Time from) {
                        .lowered = lowered_limits(choices_.cluster, drawn_)};
   if (world.disk.tail > 0) period.stall = world.disk.sync_max * world.disk.tail_factor;
   period.has_quotas = state_.has_set_quotas;
-  period.has_session_locks = http::is_drawn(drawn_) || records::is_drawn(drawn_);
+  period.session_calls = state_.session_calls;
   period.lowered.level = !has_current_level();
   return period;
 }

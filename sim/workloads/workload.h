@@ -157,6 +157,7 @@ struct WorkloadState {
   bool stopped = false;
   std::optional<Time> healthy_from;  // set while no fault is at work (sim/run/healthy_period.h)
   bool has_set_quotas = false;
+  std::vector<Time> session_calls;  // as in HealthyPeriod
   Duration leaderless;  // so far (cluster/leaderless_time.h)
   ScheduledBackups scheduled_backups;
   World* world = nullptr;  // for checks that need the true state of a connection or a link

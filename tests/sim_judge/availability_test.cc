@@ -35,7 +35,9 @@ TEST_F(Availability, AcceptsAShortTimeoutBehindTheLocksOfASession) {
   request.timeout = Duration::seconds(2);
   fails_after(2'000, ErrorCode::kTimeout);
   EXPECT_FALSE(passes());
-  period.has_session_locks = true;
+  period.session_calls = {at(12'000), at(30'000)};
+  EXPECT_FALSE(passes());
+  period.session_calls.push_back(at(19'000));
   EXPECT_TRUE(passes());
   fails_after(4'000, ErrorCode::kTimeout);
   EXPECT_FALSE(passes());

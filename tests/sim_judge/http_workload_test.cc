@@ -52,8 +52,7 @@ TEST_P(HttpWorkload, EachModelReachesItsEndWithoutFaults) {
   std::map<std::string, uint64_t> hits;
   for (const ProbeSite* site = first_probe_site(); site; site = site->next)
     hits[site->name] += site->hits;
-  for (const char* model : {"keys", "sessions", "holds", "pages",
-                            "session_locks", "transactions"})
+  for (const char* model : {"keys", "sessions", "holds", "pages", "session_locks", "transactions"})
     EXPECT_GT(hits[std::string("sim_http_") + model + "_match"], 0U) << model;
 }
 

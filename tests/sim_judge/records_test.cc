@@ -228,7 +228,7 @@ TEST(RecordsChecker, RejectsARepeatedNumberAndAGapWithoutBlocks) {
 
 TEST(RecordsChecker, LetsAnEphemeralKeyVanishOnlyAtALoss) {
   const auto loss_at = [](uint64_t event) {
-    return std::vector{Loss{event, partition::whole_space()}};
+    return std::vector{Loss{.event = event, .range = {}}};
   };
   const Round round =
       round_of({put("1", 0, kNames), get({.value = "1"}, kNames), get(kAbsent, kNames)});

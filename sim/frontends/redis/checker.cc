@@ -39,14 +39,14 @@ bool is_refusal(const Value& reply) {
   return reply.is_error() && !reply.is_unknown() && !is_command_error(reply);
 }
 
-// An absent key may look changed, since a partition forgets deleted keys.
+// An absent key may look changed in a run whose partitions forget deleted keys soon.
 bool is_aborted_by_watch(const Store& store, Moment& moment, bool keeps_deletions) {
   bool may_abort = false;
   for (const auto& [key, watched] : store.watched) {
     const Entry* now = store.find(key);
     if (watched.is_written && (now || keeps_deletions)) return true;
     if (now ? watched.before != *now : watched.before.has_value()) return true;
-    may_abort |= watched.is_touched || !now;
+    may_abort |= watched.is_touched || (!now && !keeps_deletions);
   }
   return may_abort && moment.guess();
 }
