@@ -230,11 +230,13 @@ std::string describe(const Failure& failure) {
   constexpr std::array kApis{"native", "Redis", "etcd", "HTTP"};
   constexpr size_t kRequestBytesMax = 120;
   const FailedRequest& request = failure.request;
+  // The description of an operation ends with its outcome, which follows here in full.
+  std::string asked = request.request.substr(0, request.request.find(" -> "));
+  if (asked.size() > kRequestBytesMax) asked.replace(kRequestBytesMax, std::string::npos, "...");
   return fmt::format("{} request at {:.3f}s, beside {} open operations: {} -> after {} ms {}: {}",
                      kApis.at(static_cast<size_t>(request.api)),
-                     static_cast<double>(request.began.nanos()) / 1e9, failure.load(),
-                     request.request.substr(0, kRequestBytesMax), failure.lasted().millis(),
-                     name_of(request.error.code), request.error.text);
+                     static_cast<double>(request.began.nanos()) / 1e9, failure.load(), asked,
+                     failure.lasted().millis(), name_of(request.error.code), request.error.text);
 }
 
 }  // namespace

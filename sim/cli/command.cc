@@ -60,12 +60,17 @@ Result<> mark_needed_faults(const CommandOptions& options, const RunReport& repo
   console::print("{} is written; searching for the faults that the failure needs\n",
                  options.report_file);
   console::flush();
-  const std::optional<Selection> needed = fewest_faults(options, [](size_t) {});
+  const std::optional<FewestFaults> needed = fewest_faults(options, [](size_t) {});
   if (!needed) return {};
-  console::print("needed faults: {}\n", needed->text());
+  if (!needed->is_finished) {
+    console::print("the search has met --minimize-limit, so no fault is marked; these suffice: {}\n",
+                   needed->faults.text());
+    return {};
+  }
+  console::print("needed faults: {}\n", needed->faults.text());
   return console::write_file(
       options.report_file,
-      report_page(options.run, report, replay_command(options, options.run.seed), needed));
+      report_page(options.run, report, replay_command(options, options.run.seed), needed->faults));
 }
 
 // What another process of this program reads (command_campaign.cc).

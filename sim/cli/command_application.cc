@@ -36,10 +36,10 @@ class Search {
     failing.jobs = 1;  // an earlier candidate's win would cut off a driver's run
     std::string replay = std::to_string(failing.run.seed);
     if (!repeats(failing.run.seed, failed_->second)) return {status_};
-    const auto faults = fewest_faults(failing, [&](size_t left) {
+    const auto fewest = fewest_faults(failing, [&](size_t left) {
       show_progress(fmt::format("seed {} fails; minimising, {} faults are left", replay, left));
     });
-    if (faults) replay += "/" + faults->text();
+    if (fewest) replay += "/" + fewest->faults.text();
     std::ranges::replace(replay, '#', ':');
     console::print("replay: {}\n", replay);
     return {kExitFail, replay};

@@ -132,6 +132,8 @@ void print_text(const HistoryCheck& result, Isolation level) {
     console::print("{} operations of other families: not checked\n", result.others);
   if (result.operations + result.transactions + result.others == 0)
     console::print("the history is empty\n");
+  else if (!result.has_success)
+    console::print("no operation has ended with \"ok\", so there is nothing to check\n");
   console::print("{}{}\n", result.text(), verdict_of(result.finding()));
 }
 
@@ -150,8 +152,7 @@ void print_json(const HistoryCheck& result, Isolation level) {
   }
   text::Object out;
   out.text("verdict", verdict).number("operations", result.operations);
-  out.number("transactions", result.transactions).number("not_judged", result.others);
-  out.number("not_checked", result.others);
+  out.number("transactions", result.transactions).number("not_checked", result.others);
   console::write(out.text("isolation", name_of(level)).list("found", found).take() + "\n");
 }
 
@@ -160,7 +161,7 @@ void print_json(const HistoryCheck& result, Isolation level) {
 Finding HistoryCheck::finding() const {
   for (const Finding worst : {Finding::kViolation, Finding::kUndecided})
     if (of_operations.finding == worst || of_transactions.finding == worst) return worst;
-  return others > 0 ? Finding::kUndecided : Finding::kOk;
+  return others > 0 || !has_success ? Finding::kUndecided : Finding::kOk;
 }
 
 std::string HistoryCheck::text() const {
@@ -179,6 +180,7 @@ std::string HistoryCheck::text() const {
 
 HistoryCheck check_history(const History& history, Isolation level) {
   HistoryCheck result;
+  result.has_success = std::ranges::any_of(history.operations(), &Operation::is_ok);
   for (const Operation& op : history.operations())
     ++(op.is_transaction() ? result.transactions
        : op.is_register()  ? result.operations

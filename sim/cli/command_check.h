@@ -12,6 +12,7 @@ namespace kahuna::sim {
 // The result for one history. The checkers of families need more than a file.
 struct HistoryCheck {
   uint64_t operations = 0, transactions = 0, others = 0;  // others: not checked
+  bool has_success = false;
   Judgement of_operations, of_transactions;
 
   Finding finding() const;

@@ -107,13 +107,13 @@ class Minimiser {
   explicit Minimiser(const CommandOptions& options, std::function<void(size_t)> tick = {})
       : options_(options), tick_(std::move(tick)) {}
 
-  std::optional<Selection> only_faults() {
+  std::optional<FewestFaults> only_faults() {
     if (!begin() || report_.struck.empty()) return std::nullopt;
     for (size_t before = SIZE_MAX; in_time() && struck_.size() < before;) {
       before = struck_.size();
       fewer_faults();
     }
-    return struck_;
+    return FewestFaults{struck_, in_time()};
   }
 
   int run() {
@@ -250,9 +250,10 @@ class Minimiser {
     return written.has_value();
   }
 
-  // A plainer cluster may do far more in its time, which is no gain.
+  // A plainer cluster may do far more in its time, which is no gain. A search for the needed
+  // faults does not care about the size of the run.
   bool has_grown(const ChildReport& child) const {
-    if (child.last_line.empty()) return false;
+    if (tick_ || child.last_line.empty()) return false;
     size_t done = size_of(child.struck) + size_of(child.issued);
     return done > 2 * (struck_.size() + issued_.size()) + 50;
   }
@@ -522,8 +523,8 @@ class Minimiser {
 
 }  // namespace
 
-std::optional<Selection> fewest_faults(const CommandOptions& options,
-                                       std::function<void(size_t faults)> tick) {
+std::optional<FewestFaults> fewest_faults(const CommandOptions& options,
+                                          std::function<void(size_t faults)> tick) {
   return Minimiser(options, std::move(tick)).only_faults();
 }
 

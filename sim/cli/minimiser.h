@@ -24,10 +24,15 @@ namespace kahuna::sim {
 // of the run.
 int run_minimiser(const CommandOptions& options);
 
+struct FewestFaults {
+  Selection faults;
+  bool is_finished = false;  // or the search has met --minimize-limit
+};
+
 // Reduces only the faults, and prints nothing. `tick` gets the number that is left, at least once a
 // second. None: the run does not fail, or it ends without naming its faults.
-std::optional<Selection> fewest_faults(const CommandOptions& options,
-                                       std::function<void(size_t faults)> tick);
+std::optional<FewestFaults> fewest_faults(const CommandOptions& options,
+                                          std::function<void(size_t faults)> tick);
 
 // What makes two failures the same, out of a reason: "linearizability", "raft: R6 violated",
 // "CHECK failed: a == b".

@@ -52,15 +52,15 @@ std::string to_string(Duration duration) {
 }
 
 Result<NumberRange> parse_range(std::string_view text) {
-  size_t dots = text.find("..");
-  ASSIGN_OR_RETURN(uint64_t first, parse_number(text.substr(0, dots)));
-  uint64_t last = first;
-  if (dots != std::string_view::npos) {
-    ASSIGN_OR_RETURN(last, parse_number(text.substr(dots + 2)));
-  }
-  if (last < first)
+  const size_t dots = text.find("..");
+  const auto first = parse_number(text.substr(0, dots));
+  const auto last = dots == std::string_view::npos ? first : parse_number(text.substr(dots + 2));
+  if (!first || !last)
+    return fail(ErrorCode::kInvalid,
+                fmt::format("'{}' is not a number, or a range such as 1..100", text));
+  if (*last < *first)
     return fail(ErrorCode::kInvalid, fmt::format("'{}': the range ends before it begins", text));
-  return NumberRange{first, last};
+  return NumberRange{*first, *last};
 }
 
 std::vector<std::string> split_list(std::string_view text, char separator) {

@@ -109,7 +109,8 @@ std::string fault_lines(const RunReport& report) {
   std::string text;
   for (const FaultRecord& fault : report.fault_log)
     text += padded(fmt::format("fault {}#{}", fault.name, fault.number),
-                   fmt::format("{:.6f}s {}", double(fault.at.nanos()) / 1e9, fault.text));
+                   fmt::format("{:.6f}s {}{}", double(fault.at.nanos()) / 1e9,
+                               fault.has_happened ? "" : "did not happen: ", fault.text));
   return text;
 }
 

@@ -16,6 +16,7 @@
 #include "tests/node/ephemeral_parts.h"
 #include "tests/node/manual_host.h"
 #include "tests/partition/replica.h"
+#include "tests/partition/txn_commands.h"
 
 namespace kahuna::node {
 namespace {
@@ -319,9 +320,9 @@ TEST_F(EphemeralTest, RefusesALateCopyOfAWriteFromBeforeALoss) {
 // A script or a session reports the revision that it has read, plus one.
 TEST_F(EphemeralTest, ATransactionCountsOnFromTheRevisionsOfALostStore) {
   begin(size_t{8} << 20, /*losses=*/1);
-  const auto read =
-      store_->serve({.query = {.kind = partition::kTxnRead, .key = "k"}, .ephemeral = true});
+  const auto read = store_->serve({.query = partition::local_query("k", {}), .ephemeral = true});
   ASSERT_TRUE(read && !read->record);
+  EXPECT_GT(read->revision.value(), 0);
   EXPECT_EQ(put("k", "v"), read->revision.value() + 1);
 }
 

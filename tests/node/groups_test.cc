@@ -148,11 +148,14 @@ class GroupsTest : public testing::Test, public Groups::Hooks {
   void on_transfer(Token, Result<>) override {}
   void publish(ReplicaEvent event) override {
     EXPECT_FALSE(std::holds_alternative<StorageFailed>(event));
+    if (answers_at_an_election_ && std::holds_alternative<LeaderChanged>(event))
+      groups_->proposer().on_timestamp(questions_.back(), Timestamp(kTimelineBegins.value() + 100));
   }
   void request_timestamp(uint64_t question, bool after_election) override {
     if (after_election) questions_.push_back(question);
   }
 
+  bool answers_at_an_election_ = false;
   ManualHost turns_;
   QuickJournal journal_;
   std::unique_ptr<HeldEngine> held_;
@@ -198,22 +201,23 @@ TEST_F(GroupsTest, ReportsTheEndOfAJointChangeOnlyAfterItsCommit) {
 
 // The node may lead meta itself: then the answer comes in the turn of the question.
 TEST_F(GroupsTest, APartitionSharesNoQuestionThatIsAnswered) {
-  const auto descriptors = partition::founding_descriptors(2);
-  held_ = std::make_unique<HeldEngine>(turns_);
-  groups_ = std::make_unique<Groups>(turns_.host(), *this, journal_, *held_, NodeId(1), options_,
-                                     nullptr);
-  groups_->set_founders({{NodeId(1), 1}});
-  for (const PartitionId id : {PartitionId(1), PartitionId(2)})
-    ASSERT_TRUE(groups_->lifecycle().add(descriptors[id.value()], true, {}, {}));
-  groups_->start();
-  turns_.advance(Duration::millis(1));
-  for (const PartitionId id : {PartitionId(1), PartitionId(2)}) {
-    ASSERT_TRUE(groups_->propose(id, command(id.value()), id.value()));
-    ASSERT_EQ(questions_.size(), id.value());
-    groups_->proposer().on_timestamp(questions_.back(), Timestamp(kTimelineBegins.value() + 100));
-  }
-  turns_.settle();
-  EXPECT_EQ(answered_, 2u);
+  const auto questions_of_two_elections = [this] {
+    const auto descriptors = partition::founding_descriptors(2);
+    groups_.reset();
+    questions_.clear();
+    held_ = std::make_unique<HeldEngine>(turns_);
+    groups_ = std::make_unique<Groups>(turns_.host(), *this, journal_, *held_, NodeId(1), options_,
+                                       nullptr);
+    groups_->set_founders({{NodeId(1), 1}});
+    for (const PartitionId id : {PartitionId(1), PartitionId(2)})
+      CHECK(groups_->lifecycle().add(descriptors[id.value()], true, {}, {}).has_value());
+    groups_->start();
+    turns_.advance(Duration::millis(1));
+    return questions_.size();
+  };
+  EXPECT_EQ(questions_of_two_elections(), 1U);
+  answers_at_an_election_ = true;
+  EXPECT_EQ(questions_of_two_elections(), 2U);
 }
 
 TEST_F(GroupsTest, ACommandOfALaterLevelIsNotProposedAndMayBeRetried) {

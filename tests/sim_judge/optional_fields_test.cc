@@ -29,6 +29,12 @@ std::string file_verdict(const std::string& text) {
   return verdict_of(check_history(*history, Isolation::kStrictSerializable).finding());
 }
 
+TEST(OptionalFields, AHistoryWithoutASuccessDoesNotPass) {
+  EXPECT_EQ(file_verdict(""), "UNKNOWN");
+  EXPECT_EQ(file_verdict(R"({"process":0,"type":"invoke","f":"write","key":"a/1","value":1})"),
+            "UNKNOWN");
+}
+
 TEST(OptionalFields, ValuesAndTheGivenRevisionsAreChecked) {
   const std::string writes = file_write(1) + file_write(2);
   EXPECT_EQ(file_verdict(writes + file_read(R"("value":2)")), "PASS");
