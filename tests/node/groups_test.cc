@@ -22,8 +22,14 @@ class QuickJournal final : public journal::Journal {
   explicit QuickJournal(Scheduler& scheduler) : scheduler_(scheduler) {}
   std::map<PartitionId, journal::RecoveredGroup> take_recovered() override { return {}; }
   Result<> append(PartitionId, const raft::Persist&, Callback<void()> done) override {
-    scheduler_.post(std::move(done));
+    is_paused_ ? waiting_.push_back(std::move(done)) : scheduler_.post(std::move(done));
     return {};
+  }
+  // The appends between these two calls become durable in one turn.
+  void pause() { is_paused_ = true; }
+  void resume() {
+    is_paused_ = false;
+    for (Callback<void()>& done : std::exchange(waiting_, {})) scheduler_.post(std::move(done));
   }
   void release(PartitionId, Index) override {}
   Result<> adopt(Suspend, std::map<PartitionId, journal::RecoveredGroup>) override { return {}; }
@@ -33,6 +39,8 @@ class QuickJournal final : public journal::Journal {
  private:
   Scheduler& scheduler_;
   journal::Statistics statistics_;
+  bool is_paused_ = false;
+  std::vector<Callback<void()>> waiting_;
 };
 
 // Takes a batch at take() only.
@@ -211,8 +219,11 @@ TEST_F(GroupsTest, APartitionSharesNoQuestionThatIsAnswered) {
     groups_->set_founders({{NodeId(1), 1}});
     for (const PartitionId id : {PartitionId(1), PartitionId(2)})
       CHECK(groups_->lifecycle().add(descriptors[id.value()], true, {}, {}).has_value());
+    journal_.pause();
     groups_->start();
     turns_.advance(Duration::millis(1));
+    journal_.resume();
+    turns_.settle();
     return questions_.size();
   };
   EXPECT_EQ(questions_of_two_elections(), 1U);

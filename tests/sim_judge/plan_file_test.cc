@@ -126,7 +126,8 @@ TEST(PlanFile, LeavingOperationsOutShiftsNoOther) {
       {"time", "3s"}, {"engine", "memory"}, {"rate", "30"}, {"clients", "1"}, {"processes", "40"}};
   // An arrival of these workloads has several operations, which follow each other's replies.
   for (const char* workload :
-       {"rest", "grpc", "redis", "etcd", "models", "records", "contention", "greedy"})
+       {"rest", "grpc", "redis", "etcd", "models", "records", "ephemerals", "expiry", "leases",
+        "sequences", "contention", "greedy"})
     options.pins.emplace_back(workload, "0");
   options.pins.emplace_back("overtime", "off");
   auto all = run_seed(options);
