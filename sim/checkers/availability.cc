@@ -49,7 +49,7 @@ struct Failure {
   }
   // An abandoned session keeps its locks until its timeout.
   bool is_beside_a_session() const {
-    constexpr Duration kSessionTimeoutMax = Duration::seconds(5);
+    static constexpr Duration kSessionTimeoutMax = Duration::seconds(5);
     return std::ranges::any_of(period.session_calls, [this](Time call) {
       return call <= request.ended && request.began <= call + kSessionTimeoutMax;
     });

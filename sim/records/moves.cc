@@ -54,7 +54,8 @@ void add_required(Call call, std::vector<Call>& moves) {
   if (call.is_snapshot) {
     const std::optional<ServiceStep> service = std::exchange(call.service, {});
     for (const Step& step : std::exchange(call.steps, {})) moves.emplace_back(call).steps = {step};
-    if (!(call.service = service)) return;
+    if (!service) return;
+    call.service = service;
   }
   moves.push_back(call);
   auto* lease = call.service ? std::get_if<LeaseStep>(&*call.service) : nullptr;

@@ -88,8 +88,13 @@ def of_build(build: Path) -> list[Unit]:
 def single(file: str, units: list[Unit]) -> Unit:
     """A header, or a source that the build does not compile, gets the flags of the nearest source."""
     ours = (unit for unit in units if any(flag.startswith("-I") for flag in unit.flags))
-    nearest = max(ours, key=lambda unit: max(len(os.path.commonpath([source, file])) for source in unit.sources))
-    return Unit([file], nearest.flags, single=True)
+
+    def nearness(unit: Unit) -> tuple[int, bool]:
+        """No source is near an example, which may include the generated headers."""
+        shared = max(len(os.path.commonpath([source, file])) for source in unit.sources)
+        return shared, any("schemas/include" in flag for flag in unit.flags)
+
+    return Unit([file], max(ours, key=nearness).flags, single=True)
 
 
 def batches(units: list[Unit]) -> list[list[Unit]]:

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "kahuna/partition/commands/transaction_reads.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/partition/state/kinds.h"
@@ -14,8 +15,6 @@
 #include "schemas/txn_generated.h"
 
 namespace kahuna::partition {
-
-inline constexpr int64_t kAnyRevision = -2;
 
 struct TxnRead {
   std::string from, to;  // positions; `to` empty: `from` alone

@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <cstring>
 #include <utility>
 
 #include "kahuna/journal/format.h"
@@ -16,7 +15,7 @@ template <class T>
 T read_pod(std::string_view bytes) {
   T value;
   CHECK_GE(bytes.size(), sizeof value);
-  std::memcpy(&value, bytes.data(), sizeof value);
+  bytes.copy(reinterpret_cast<char*>(&value), sizeof value);
   return value;
 }
 

@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include "kahuna/partition/state/keyspaces.h"
 #include "kahuna/partition/state/kinds.h"
 
 namespace kahuna::sim {
