@@ -313,8 +313,26 @@ TEST_F(EphemeralTest, RefusesALateCopyOfAWriteFromBeforeALoss) {
   birth_ = refusal.stamp;
   EXPECT_GE(put("k", "new"), 0);
   begin(size_t{8} << 20, 1, parts_of(*store_, {}));
-  EXPECT_EQ(retry(9, "k").outcome, partition::Outcome::kTooOld);
+  EXPECT_EQ(retry(9, "k").body, "store-lost") << "the next leader knows the cause too";
   EXPECT_EQ(get("k"), "new");
+}
+
+TEST_F(EphemeralTest, NamesTheLossToAPlanThatAsksForItsReceipt) {
+  begin(size_t{8} << 20, /*losses=*/1);
+  store_->refuse_earlier_operations(Watermark(40));
+  const auto show = [this](Watermark birth) {
+    const txn::Id id(7, 1, birth.value());
+    const std::string body =
+        make_body([&](auto& builder) { return txn::CreateShow(builder, &id); });
+    return store_->serve(
+        {.query = {.kind = partition::kTxnShow, .key = "k", .body = body}, .ephemeral = true});
+  };
+  const auto refusal = show(Watermark(40));
+  ASSERT_TRUE(refusal && refusal->reply);
+  EXPECT_EQ(refusal->reply->body, "store-lost");
+  const auto shown = show(refusal->reply->stamp);
+  ASSERT_TRUE(shown && !shown->reply);
+  EXPECT_FALSE(Body<txn::Shown>::read(shown->body).value()->is_too_old());
 }
 
 // A script or a session reports the revision that it has read, plus one.

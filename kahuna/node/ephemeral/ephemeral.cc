@@ -15,6 +15,8 @@
 #include "runtime/check.h"
 #include "runtime/probe.h"
 #include "runtime/reason.h"
+#include "schemas/body.h"
+#include "schemas/txn_generated.h"
 
 namespace kahuna::node {
 namespace {
@@ -131,6 +133,7 @@ void Ephemeral::load_rows() {
       has_names_ = true;
       return forgotten_.decode(value);
     }
+    if (row == kLostBelowRow) lost_below_ = Watermark(*partition::read_number_value(value));
     if (!is_taken_over(row, descriptor_)) return;
     batch.put(row, value);
     const auto kind = engine::RowKind(row.front());
@@ -151,7 +154,7 @@ void Ephemeral::load_rows() {
 
 PartsWriter Ephemeral::hand_over(PartsLimits limits) {
   timer_.cancel();
-  return {{*engine_, state_, uses_, forgotten_, [this] { save(); }}, limits};
+  return {{*engine_, state_, uses_, forgotten_, [this] { save(); }, lost_below_}, limits};
 }
 
 void Ephemeral::close() {
@@ -177,6 +180,14 @@ bool Ephemeral::free_some() {
 
 // --- requests ---
 
+static std::optional<OperationId> shown_id(const partition::Query& query) {
+  if (query.kind != partition::kTxnShow) return std::nullopt;
+  const auto body = Body<txn::Show>::read(query.body);
+  if (!body || !(*body)->id()) return std::nullopt;
+  const txn::Id& id = *(*body)->id();
+  return OperationId{id.client(), id.sequence(), Watermark(id.birth())};
+}
+
 void Ephemeral::refuse_earlier_operations(Watermark known) {
   // The lost leader may have executed so many writes since this node has last heard from it.
   constexpr uint64_t kUnheardWritesMax = uint64_t{1} << 24;
@@ -201,6 +212,13 @@ Result<ReadAnswer> Ephemeral::serve(const ReadRequest& request) {
   if (request.command && partition::properties_of(request.command->kind).is_of_nodes)
     return write(*request.command);
   if (request.command) return with_cause(write(*request.command), request.command->operation);
+  // A plan or a script asks so for its receipt, after the store has refused its commit.
+  if (const auto id = shown_id(request.query); id && id->birth < lost_below_) {
+    SOMETIMES(ephemeral_receipt_predates_a_loss);
+    ReadAnswer refusal;
+    refusal.reply = {.outcome = partition::Outcome::kTooOld, .stamp = lost_below_};
+    return with_cause(std::move(refusal), *id);
+  }
   uses_.touch(partition::position_of(request.query.key));
   partition::Query query = request.query;
   query.now = log_time_();

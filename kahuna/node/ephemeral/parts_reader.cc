@@ -52,7 +52,7 @@ bool PartsReader::read(const Visit& visit) {
   const auto is_of_locks = [this](std::string_view row, std::string_view value) {
     const auto kind = engine::RowKind(row.front());
     if (kind == engine::RowKind::kState) return !std::exchange(has_read_state_, true);
-    if (kind != engine::RowKind::kRecord) return row == kForgottenNamesRow;
+    if (kind != engine::RowKind::kRecord) return row == kForgottenNamesRow || row == kLostBelowRow;
     return partition::is_lock(partition::position_in_record_row(row)) &&
            !partition::read_record_row(row, value)->tombstone;
   };

@@ -15,6 +15,8 @@ PartsWriter::PartsWriter(Store store, PartsLimits limits)
   buffer_ = partition::make_number_value(store_.state.applied().index.value());
   rows_.put(kForgottenNamesRow, {});
   add_state_row(store_.uses.highest_revision().next(), store_.state.last_stamp());
+  if (store_.lost_below > Watermark())
+    rows_.put(kLostBelowRow, partition::make_number_value(store_.lost_below.value()));
 }
 
 std::optional<PartsWriter::Part> PartsWriter::next() {

@@ -5,7 +5,8 @@
 // later row replaces an equal one. The rows come in this order:
 //
 //   1. an empty table of forgotten names, which stands for an incomplete table;
-//   2. a state row that is right if all else is lost: it has forgotten all revisions and replies;
+//   2. a state row that is right if all else is lost: it has forgotten all revisions and replies.
+//      A store that has followed a loss adds its floor (EPH7 of ephemeral.h);
 //   3. the held locks;
 //   4. the intents and their keys;
 //   5. the other keys from the most recently used, and then their older revisions;
@@ -29,8 +30,8 @@
 
 namespace kahuna::node {
 
-// The row of the forgotten names. No engine::RowKind is this byte.
-inline constexpr std::string_view kForgottenNamesRow = "\xf0";
+// No engine::RowKind is one of these bytes.
+inline constexpr std::string_view kForgottenNamesRow = "\xf0", kLostBelowRow = "\xf1";
 
 struct PartsLimits {
   size_t part_bytes = size_t{128} << 10;
@@ -47,6 +48,7 @@ class PartsWriter {
     KeyUses& uses;
     partition::ForgottenNames& forgotten;
     std::function<void()> save;
+    Watermark lost_below;
   };
   struct Part {
     std::string bytes;

@@ -109,6 +109,7 @@ Timestamp newest_version(const Response& response) {
 }
 
 [[gnu::flatten]] Response response_of(ReadAnswer&& answer, partition::CommandKind kind) {
+  if (answer.reply) return response_of(*std::move(answer.reply));
   Response response;
   response.uncertain = answer.uncertain;
   response.body = std::move(answer.body);
