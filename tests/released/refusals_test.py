@@ -9,7 +9,7 @@ import tempfile
 import unittest
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from harness import run, until
+from harness import ProcessError, run, until
 from released.programs import require_program
 from released.recording import RecordedCluster, Recording, enter_network_namespace
 from released.releases import LAST, RELEASES, Release
@@ -99,7 +99,7 @@ class Refusals(unittest.TestCase):
         added.founders = []
         self.cluster.launch([asking], PROGRAM)
         self.cluster.launch([added], PROGRAM, LAST, "--join", "wait")
-        until("it is added", lambda: verb("members", "add", added.address()) or True, ignoring=(AssertionError,))
+        until("it is added", lambda: verb("members", "add", added.address()) or True, ignoring=(ProcessError,))
         for node in asking, added:
             node.await_log("its cluster has level 11")
         self.assertIn("take this node out with 'kahuna members remove'", added.log())
