@@ -34,6 +34,8 @@ constexpr std::pair<std::string_view, std::string_view> kUndrawnCalls[] = {
     {"only tests/etcd sends it", "/v3/maintenance/hash /v3/maintenance/transfer-leadership"},
     {"it is always refused", "PollRequest.ephemeral WatchRequest.ephemeral"},
     {"Keys/Poll draws this start, and shares its code", "WatchRequest.after_version"},
+    {"clients send it in a script, whose commands are not counted",
+     "redis.dump redis.restore redis.zlexcount redis.zremrangebylex redis.zrevrangebylex"},
     {"scenario auth-redis sends it", "redis.auth"},
     {"it would delete the keys of all workloads; tests/gateway", "redis.flushall"}};
 

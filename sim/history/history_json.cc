@@ -157,7 +157,7 @@ void add_completion(std::string& out, const History& history, const Operation& o
   bool ok = op.is_ok();
   if (op.is_transaction())
     add_steps(out, history, op, true);
-  else if (ok && op.function == Function::kScan && op.page < history.pages().size())
+  else if (ok && op.function == Function::kScan && !op.mutates() && op.page < history.pages().size())
     add_page(out, history, history.pages()[op.page]);
   else if (op.family)
     add_reply_value(out, op);

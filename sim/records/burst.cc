@@ -65,7 +65,8 @@ void Burst::start_calls(Transcript& transcript) {
       perform_random_put(first, mix_);
     for (uint64_t left = mix_.is_crowd ? 6 : random_.between(1, 3); left > 0; --left)
       spawn(first.round, [this](Actor& actor) { make_calls(actor); });
-    if (random_.chance(1, issuer_.state().workload.secure ? 2 : 8))
+    // Scenarios draw the presets too, and their settings must stay as they have made them.
+    if (family_ == records::family() && random_.chance(1, issuer_.state().workload.secure ? 2 : 8))
       spawn(
           first.round, [&transcript](Actor& actor) { change_a_setting(actor, transcript); },
           /*is_operator=*/true);

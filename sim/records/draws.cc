@@ -62,6 +62,7 @@ class CallDraw {
         round_(actor.round),
         random_(actor.random),
         theme_(*mix.theme),
+        is_crowd_(mix.is_crowd),
         protocol_(protocol),
         keys_(mix.keys) {
     const size_t first = pick(random_, keys_);
@@ -108,6 +109,9 @@ class CallDraw {
 
   std::vector<Step> steps(size_t count) {
     const Protocol& protocol = protocol_;
+    // Each step of a pipeline has its own place in the order, and a crowd has too many such orders.
+    if (is_crowd_ && protocol.name == std::string_view("redis pipeline"))
+      count = std::min<size_t>(count, 2);
     std::vector<Step> steps;
     std::bitset<kKeys> written;
     // Each theme has a verb that the protocol accepts.
@@ -202,6 +206,7 @@ class CallDraw {
   Round& round_;
   RandomStream& random_;
   const Theme& theme_;
+  const bool is_crowd_;
   const Protocol& protocol_;
   std::vector<size_t> keys_;
   bool is_ephemeral_ = false, has_read_ = false;

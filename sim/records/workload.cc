@@ -69,7 +69,10 @@ Judgement check_records(const History& history, const Family* family) {
   for (const Round& round : history.records_transcript()->rounds) {
     Judgement result = check_round(round, history.records_transcript()->losses);
     if (result.finding == Finding::kViolation) return result;
-    if (result.finding == Finding::kUndecided) all.finding = Finding::kUndecided;
+    if (result.finding == Finding::kUndecided) {
+      all.finding = Finding::kUndecided;
+      all.text = "the keys of " + round.prefix();
+    }
     all.checked += result.checked;
     all.undecided += result.undecided;
   }

@@ -20,7 +20,7 @@ Judgement check_whole_history(const WorkloadState& state, const ClockBounds& bou
     if (found.finding == Finding::kViolation) return found;
     if (found.finding == Finding::kUndecided && result.finding == Finding::kOk)
       result = {Finding::kUndecided, found.kind == "vacuous" ? "vacuous" : "undecided",
-                std::string(family->name())};
+                std::string(family->name()) + (found.text.empty() ? "" : ", " + found.text)};
   }
   return result;
 }

@@ -26,7 +26,7 @@ TEST(Runner, PassesAFewSeedsWithAndWithoutFaults) {
     ASSERT_TRUE(report) << report.error().text;
     EXPECT_NE(report->verdict, Verdict::kFail) << report->reason << "\n" << report->details;
     EXPECT_GT(report->history.counts().invoked, 0u);
-    EXPECT_EQ(report->last_line(seed).substr(0, 5), std::string(name_of(report->verdict)) + " ");
+    EXPECT_TRUE(report->last_line(seed).starts_with(std::string(name_of(report->verdict)) + " "));
   }
 }
 

@@ -71,7 +71,7 @@ class Drawer {
     if (kind_ == Kind::kStream)
       return add_timed(random_.chance(1, 5) ? one_of(kRareStreamPatterns)
                                             : one_of(kStreamPatterns));
-    if (random_.chance(1, 6)) return add_rare_command();
+    if (random_.chance(1, 6)) return add_rare_commands();
     commands.push_back(collection_command());
   }
 
@@ -118,13 +118,17 @@ class Drawer {
       return add(random_.chance(1, 2) ? "MGET $8 $9" : "PTTL $b");
     }
     if (share < 184) return add(one_of(kRareKeyPatterns));
-    if (share < 192) return add_rare_command();
+    if (share < 192) return add_rare_commands();
     add(share < 201 || kind_ == Kind::kStream ? one_of(kTransferPatterns)
                                               : one_of(kFurtherPatterns[size_t(kind_) - 1]));
     add("PTTL $6|$7");
   }
 
-  void add_rare_command() { add(one_of(kRarePatterns[size_t(kind_) - 1])); }
+  // A kind has up to 30 rare commands, which single draws would seldom reach.
+  void add_rare_commands() {
+    for (uint64_t left = random_.between(2, 6); left > 0; --left)
+      add(one_of(kRarePatterns[size_t(kind_) - 1]));
+  }
 
   // Most commands that use the clock run in kTimedScript.
   void add_timed(std::string_view pattern) {
