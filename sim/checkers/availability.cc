@@ -131,9 +131,10 @@ bool waits_for_admission(const Failure& failure) {
 bool is_beyond_retention(const Failure& failure) {
   // The lead of the cluster's clock, and the earlier requests of a listing or transaction.
   constexpr Duration kEarlier = Duration::seconds(10);
+  const bool is_short = failure.period.retention < failure.lasted() + kEarlier;
+  if (failure.says("compacted: ")) return is_short;
   return (failure.says("not kept any more") || failure.says("InvalidInput")) &&
-         (failure.request.names_a_version ||
-          failure.period.retention < failure.lasted() + kEarlier);
+         (failure.request.names_a_version || is_short);
 }
 
 // The frontends of Kahuna for .NET refuse a write of a locked key at once.

@@ -287,9 +287,11 @@ Mix draw_mix(RandomStream& random, std::string_view workload) {
                   [&](const Protocol* each) { return only->is_of_keys() && each != only; });
     mix.keys.resize(1);
   }
-  // The keys are all durable, all ephemeral, or of both kinds.
-  const uint64_t stores =
-      random.between(workload == "ephemerals" ? 4 : 0, workload == "leases" ? 4 : 6);
+  // The keys are all durable, all ephemeral, or of both kinds. The other presets stay durable, since
+  // scenarios draw them, and a partition with ephemeral keys does not merge.
+  const uint64_t stores = workload == "records"      ? random.between(0, 6)
+                          : workload == "ephemerals" ? random.between(4, 6)
+                                                     : 0;
   for (size_t i = 0, count = stores >= 4 ? mix.keys.size() : 0; i < count; ++i)
     (stores == 6 ? mix.keys[i] : mix.keys.emplace_back(size_t{mix.keys[i]})) += kNames;
   return mix;

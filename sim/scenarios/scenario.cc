@@ -199,7 +199,8 @@ Duration Stage::write_latency(TrueTime since, size_t percent) const {
   const Time from = Time::from_nanos(since.nanos());
   std::vector<Duration> taken;
   for (const Operation& operation : workload_.history.operations()) {
-    if (!operation.mutates() || operation.invoked_at < from) continue;
+    // The calls of a family may wait by design, or stay with the frontend of a dead node.
+    if (operation.family || !operation.mutates() || operation.invoked_at < from) continue;
     taken.push_back((operation.completed ? operation.completed_at : workload_.now()) -
                     operation.invoked_at);
   }
