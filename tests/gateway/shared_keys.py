@@ -132,6 +132,21 @@ class Node(unittest.TestCase):
                 self.assertEqual(reply["type"], kind)
         self.post("/v1/kv/rollback-tx-session", **within)
 
+    def test_a_retry_gets_its_result_although_a_key_has_become_a_list(self) -> None:
+        for name, buckets in ("near", ["retried"]), ("far", [f"retried{each}" for each in range(8)]):
+            key = f"{buckets[0]}/{name}"
+            steps = [{"get": key}, *({"put": {"key": f"{each}/copy", "value": "MQ=="}} for each in buckets)]
+            script = f"let v = get `{key}` " + " ".join(f"set `{each}/ran` 1" for each in buckets)
+            request_id = f"{self.post('/kahuna.v1.Cluster/Status').get('watermark', 0)}:{name}"
+            calls = {"Transactions/Run": {"then": steps}, "Scripts/Run": {"script": script}}
+            results = []
+            for _ in range(2):
+                replies = [self.post(f"/kahuna.v1.{rpc}", requestId=request_id, **each) for rpc, each in calls.items()]
+                self.assertTrue(all(reply.get("succeeded") for reply in replies), replies)
+                results.append([reply | {"watermark": None} for reply in replies])
+                self.redis("RPUSH", key, "x")
+            self.assertEqual(results[0], results[1])
+
     def test_a_leased_key_never_becomes_permanent(self) -> None:
         with self.db.lease(600) as lease:
             for name in "put", "txn", "redis", "multi", "renamed", "exported":

@@ -174,7 +174,13 @@ class PlanUnit final : public TxnUnit {
         break;
       }
       PlanUnit* unit = units[ran];
-      ASSIGN_OR_RETURN(unit->held_, unit->evaluate(batch.s, keys, batch.is_shared()));
+      const Result<bool> held = unit->evaluate(batch.s, keys, batch.is_shared());
+      // A key may have become a list since an earlier run, whose result the client must get.
+      if (!held && !std::exchange(unit->was_refused_, true)) {
+        unit->may_have_run = true;
+        return AttemptEnd::kAgain;
+      }
+      ASSIGN_OR_RETURN(unit->held_, held);
       attempt->keep_writes();
       if (!unit->held_ && unit->is_optimistic) unit->request_turns(batch);
     }
@@ -334,7 +340,8 @@ class PlanUnit final : public TxnUnit {
   const std::shared_ptr<const Uploaded> uploaded_;  // null: the request has the whole plan
   std::vector<Body<txn::Transaction>> parts_;
   bool shows_versions_ = false, has_requested_turns_ = false;
-  bool swaps_ = false;  // it writes a key that it compares
+  bool swaps_ = false;        // it writes a key that it compares
+  bool was_refused_ = false;  // and has then asked for its receipt
   // The last attempt sets the following.
   bool held_ = false;
   bool is_overwritten_ = false;     // a later plan of the same commit writes one of its keys
