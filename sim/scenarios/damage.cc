@@ -527,7 +527,7 @@ constexpr Scenario kDamageScenarios[] = {
      "drift", only_copy_rots, false, "all_partitions_have_other_voters"},
     {"store-lost-everywhere", "all have lost a partition's state: it stops, and says why",
      "rate=300,loops=1,log-keep-bytes=0,log-keep-entries=5,flush-interval=200ms,save-entries=1,"
-     "keys=40",
+     "keys=40,expiry=0,leases=0",  // a pipeline notes its replies when the last one has come
      "drift", all_states_are_lost, false, "lost_state_is_nowhere"},
     {"damage-all-copies", "all copies of an entry are lost: the partition stops, and says why",
      "rate=300,loops=1", "drift", all_copies_are_lost},
