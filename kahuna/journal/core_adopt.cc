@@ -49,9 +49,10 @@ Result<> Core::append_when_possible(Suspend suspend, PartitionId id, raft::Persi
   }
 }
 
-// Returns when everything queued so far is synced, or cannot be for want of space.
+// Returns when everything queued so far is synced, or cannot be for want of space. After a failure of
+// the disk it does not return: on_fatal follows when the marker is written.
 Result<> Core::await_queued(Suspend suspend) {
-  if (queue_end_ == synced_end_) return {};
+  if (queue_end_ == synced_end_ && !is_writing_marker_) return {};
   auto self = shared_from_this();
   bool synced = await<bool>(suspend, [&](Callback<void(bool)> done) {
     auto once = std::make_shared<Callback<void(bool)>>(std::move(done));
