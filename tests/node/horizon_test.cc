@@ -8,6 +8,9 @@
 #include "kahuna/partition/format/map.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/check.h"
+#include "runtime/reason.h"
+#include "schemas/body.h"
+#include "schemas/keys_generated.h"
 #include "tests/node/manual_host.h"
 
 namespace kahuna::node {
@@ -97,6 +100,22 @@ TEST_F(HorizonTest, StaysWhereASnapshotIsHeld) {
     horizon_.update();
   }
   EXPECT_EQ(kept_since(), 500);
+}
+
+TEST_F(HorizonTest, RefusesAHoldOfATimeThatItHasPassed) {
+  const auto hold = [this](uint64_t seconds) {
+    Request request;
+    request.command.key = "audit";
+    request.command.body = make_body([&](auto& builder) {
+      return keys::CreateHold(builder, txn::timestamp_of(kBegins + (seconds * 1000)).value(), 1000);
+    });
+    return horizon_.hold_command(request);
+  };
+  move(1000);
+  EXPECT_TRUE(hold(400));
+  const auto late = hold(399);
+  ASSERT_FALSE(late);
+  EXPECT_EQ(late.error().reason, Reason::kVersionsNotKept);
 }
 
 }  // namespace

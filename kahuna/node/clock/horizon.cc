@@ -9,6 +9,7 @@
 #include "kahuna/text/writer.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
+#include "runtime/reason.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 
@@ -18,6 +19,17 @@ namespace {
 // The horizon moves in steps of at least the retention divided by this.
 constexpr uint64_t kSteps = 8;
 constexpr uint64_t kHoldMsMax = uint64_t{7} * 24 * 60 * 60 * 1000;
+
+// The horizon after the entries that meta has yet to apply.
+Timestamp coming_horizon(const Meta& meta, Timestamp horizon) {
+  meta.visit_unapplied([&](const raft::Entry& entry) {
+    if (entry.kind != raft::EntryKind::kCommand) return;
+    const auto command = partition::read_command(entry.payload.view(), entry.level);
+    if (command && command->key == kHorizonKey)
+      horizon = std::max(horizon, read_timestamp(command->value));
+  });
+  return horizon;
+}
 
 }  // namespace
 
@@ -149,6 +161,11 @@ Result<partition::Command> Horizon::hold_command(const Request& request) const {
   }
   if ((*body)->ttl_ms() > kHoldMsMax)
     return fail(ErrorCode::kInvalid, "a snapshot is held for 7 days at most; renew it in time");
+  // The first reads might still succeed, since the nodes apply a new horizon after a flush.
+  if (!(*body)->renews() && Timestamp((*body)->at()) < coming_horizon(meta_, recorded()))
+    return fail(ErrorCode::kInvalid, Reason::kVersionsNotKept,
+                "versions of that time are not kept any more, so no hold can keep them; hold a "
+                "later time");
   command.kind = partition::kPut;
   command.value = HoldRecord{Timestamp((*body)->at()), owner}.encode();
   command.body =
