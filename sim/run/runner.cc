@@ -370,7 +370,9 @@ class Run {
           [&](Suspend s) { return check_protected_keyspaces(s, machine, disturb); });
     }
     if (result || world_->stopped()) return std::nullopt;
-    return Violation{"ending", result.error().text + "\n" + cluster_->inspector.describe()};
+    // The restarts of an ending can bring earlier damage to light.
+    return Violation{result.error().code == ErrorCode::kTimeout ? "liveness" : "ending",
+                     result.error().text + "\n" + cluster_->inspector.describe()};
   }
 
   void disturb_accounts(const std::vector<size_t>& core, RandomStream& random) {

@@ -30,7 +30,7 @@ void LossChecker::on_step(size_t node, const raft::Replica& replica) {
   }
   if (!leads) return;
   store.leaders[node] = {replica.term(), replica.transferring()};
-  store.elected[replica.term()] = node;
+  if (store.elected.emplace(replica.term(), node).second) store.hurries_at_election = count_hurries();
 }
 
 void LossChecker::on_load(size_t node, const partition::StateMachine& state) {
@@ -74,7 +74,7 @@ std::optional<LossChecker::Loss> LossChecker::on_apply(const raft::Entry& entry,
     Store& child = stores_[change->right.id];
     if (store.begin.term) child.begin = {entry.index, raft::kFoundingBase.term};
     child.losses = store.losses;
-    child.hurries = store.hurries;
+    child.hurries = child.hurries_at_election = store.hurries;
     child.is_void = store.is_void;
     child.has_inherited_cause = store.has_cause_by(entry.term, may_hurry);
   } else if (change) {
@@ -87,7 +87,8 @@ std::optional<LossChecker::Loss> LossChecker::on_apply(const raft::Entry& entry,
 
   store.had_cause = store.has_cause_by(entry.term, may_hurry);
   store.has_inherited_cause = false;
-  store.hurries = count_hurries();
+  // A leader may leave its slow disk before this entry is applied.
+  store.hurries = store.hurries_at_election;
   // A leader repeats an entry that is slow to commit. That counts a loss, but keeps the store.
   const bool is_repeat = std::exchange(store.begin, state.ephemeral_begin()).term == entry.term;
   const bool loses_nothing = std::exchange(store.is_void, false) || is_repeat;

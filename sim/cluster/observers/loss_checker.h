@@ -41,7 +41,7 @@ class LossChecker {
   struct Store {
     Index applied;
     raft::LogPosition begin;  // of the last store; none: there was none
-    uint64_t losses = 0, hurries = 0;
+    uint64_t losses = 0, hurries = 0, hurries_at_election = 0;
     Term last_term;
     bool is_void = false;              // a merge may raise the count
     bool has_inherited_cause = false;  // from the parent of a split
