@@ -35,14 +35,18 @@ const std::vector<Theme>& themes() {
       {"leases", {kGet, kPut, kPut, kExtend, kAdd, kAppend, kRename}, 40, 20, 80, {kOfLease}},
       {"leases", {kGet, kPut, kPut}, 0, 0, 80, times(4, kOfLease)},
       {"sequences", {kGet}, 0, 0, 0, times(10, kOfSequence)},
-      // Writes that follow no read, and so may share a commit.
-      {"", {kPut, kPut, kPut, kDelete}, 20},
       // Changes of the type.
       {"",
        {kGet, kRange, kPush, kPush, kPush, kPop, kPut, kDelete, kExtend, kRename, kCopy},
        60,
        50}};
   return all;
+}
+
+// Plans share a commit only if they span partitions, and follow no read.
+const Theme& blind_writes() {
+  static const Theme theme{"", {Verb::kPut, Verb::kPut, Verb::kPut, Verb::kDelete}, 20};
+  return theme;
 }
 
 template <class T>
@@ -91,7 +95,8 @@ class CallDraw {
           call.steps.push_back({.key = step.key});
       std::ranges::stable_sort(call.steps, {}, &Step::writes);
     }
-    if (protocol.shape != Shape::kPlan || random_.chance(1, 3)) return call;
+    if (protocol.shape != Shape::kPlan || &theme_ == &blind_writes() || random_.chance(1, 4))
+      return call;
     call.otherwise = steps(random_.below(3));
     for (uint64_t left = random_.between(1, 2); left > 0; --left) {
       const If kind =
@@ -289,6 +294,11 @@ Mix draw_mix(RandomStream& random, std::string_view workload) {
                   [&](const Protocol* each) { return only->is_of_keys() && each != only; });
     // Two buckets may lie in two partitions.
     mix.keys = pick<std::vector<size_t>>(random, {{mix.keys[0]}, {0, 2}});
+  }
+  if (mix.is_crowd && workload == "records" && random.chance(1, 3)) {
+    mix.theme = &blind_writes();
+    mix.protocols = {&protocol_named("native plan"), &protocol_named("v1 plan")};
+    mix.keys = {0, 2};
   }
   // The keys are all durable, all ephemeral, or of both kinds. The other presets stay durable, since
   // scenarios draw them, and a partition with ephemeral keys does not merge.

@@ -30,7 +30,8 @@ void LossChecker::on_step(size_t node, const raft::Replica& replica) {
   }
   if (!leads) return;
   store.leaders[node] = {replica.term(), replica.transferring()};
-  if (store.elected.emplace(replica.term(), node).second) store.hurries_at_election = count_hurries();
+  if (store.elected.emplace(replica.term(), node).second)
+    store.hurries_at_election = count_hurries();
 }
 
 void LossChecker::on_load(size_t node, const partition::StateMachine& state) {
