@@ -101,7 +101,8 @@ class Taking {
   Result<txn::Reply> hold(Suspend s, const Summary& backup, Duration time) {
     held_ = host_.clock->now();
     const std::string body = make_body([&](auto& builder) {
-      return keys::CreateHold(builder, backup.at.value(), static_cast<uint64_t>(time.millis()));
+      return keys::CreateHold(builder, backup.at.value(), static_cast<uint64_t>(time.millis()),
+                              /*renews=*/false, /*needs_all=*/true);
     });
     return call_(s, {.kind = uint8_t(node::kHoldRequest),
                      .writes = true,

@@ -253,8 +253,9 @@ void hold(Client& client, std::string_view name, Timestamp at, Duration ttl, boo
           std::optional<Duration> timeout, Callback<void(Result<WriteReply>)> done) {
   Request request{.kind = kHold, .writes = true, .key = std::string(name), .timeout = timeout};
   const uint64_t ttl_ms = ttl > Duration() ? millis_of(ttl) : 0;
-  request.body = make_body(
-      [&](auto& builder) { return keys::CreateHold(builder, at.value(), ttl_ms, renew); });
+  request.body = make_body([&](auto& builder) {
+    return keys::CreateHold(builder, at.value(), ttl_ms, renew, /*needs_all=*/!renew);
+  });
   client.ask(std::move(request), as_write(std::move(done)));
 }
 

@@ -103,16 +103,18 @@ TEST_F(HorizonTest, StaysWhereASnapshotIsHeld) {
 }
 
 TEST_F(HorizonTest, RefusesAHoldOfATimeThatItHasPassed) {
-  const auto hold = [this](uint64_t seconds) {
+  const auto hold = [this](uint64_t seconds, bool needs_all = true) {
     Request request;
     request.command.key = "audit";
     request.command.body = make_body([&](auto& builder) {
-      return keys::CreateHold(builder, txn::timestamp_of(kBegins + (seconds * 1000)).value(), 1000);
+      return keys::CreateHold(builder, txn::timestamp_of(kBegins + (seconds * 1000)).value(), 1000,
+                              /*renews=*/false, needs_all);
     });
     return horizon_.hold_command(request);
   };
   move(1000);
   EXPECT_TRUE(hold(400));
+  EXPECT_TRUE(hold(399, /*needs_all=*/false));
   const auto late = hold(399);
   ASSERT_FALSE(late);
   EXPECT_EQ(late.error().reason, Reason::kVersionsNotKept);

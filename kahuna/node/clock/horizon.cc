@@ -162,7 +162,7 @@ Result<partition::Command> Horizon::hold_command(const Request& request) const {
   if ((*body)->ttl_ms() > kHoldMsMax)
     return fail(ErrorCode::kInvalid, "a snapshot is held for 7 days at most; renew it in time");
   // The first reads might still succeed, since the nodes apply a new horizon after a flush.
-  if (!(*body)->renews() && Timestamp((*body)->at()) < coming_horizon(meta_, recorded()))
+  if ((*body)->needs_all() && Timestamp((*body)->at()) < coming_horizon(meta_, recorded()))
     return fail(ErrorCode::kInvalid, Reason::kVersionsNotKept,
                 "versions of that time are not kept any more, so no hold can keep them; hold a "
                 "later time");
