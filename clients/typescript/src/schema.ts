@@ -358,11 +358,13 @@ export interface Hold {
   at: bigint;
   ttlMs: bigint;
   renews: boolean;
+  needsAll: boolean;
 }
 export const Hold = new Table<Hold>([
   ['at', 0, 'Q', 0n],
   ['ttlMs', 1, 'Q', 0n],
   ['renews', 2, '?', false],
+  ['needsAll', 3, '?', false],
 ]);
 
 export interface Add {

@@ -408,10 +408,12 @@ class Hold(Table):
     at: int = 0
     ttl_ms: int = 0
     renews: bool = False
+    needs_all: bool = False
     LAYOUT = (
         ("at", 0, "Q"),
         ("ttl_ms", 1, "Q"),
         ("renews", 2, "?"),
+        ("needs_all", 3, "?"),
     )
 
 
