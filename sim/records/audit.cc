@@ -23,8 +23,9 @@ void audit_revision(Actor& actor, const Call& call) {
                           actor.workload().limits.retention >= Duration::seconds(10) &&
                           !is_unusable(*shown.version);
   http::Arrival arrival = actor.over_http(call);
+  const char* const key_field = actor.random.chance(1, 4) ? "raw_key" : "key";
   const auto reply = call_v1(arrival, by_version || actor.random.chance(1, 2) ? kGet : kHistory,
-                             {{actor.random.chance(1, 4) ? "raw_key" : "key", actor.name(step)},
+                             {{key_field, actor.name(step)},
                               by_version ? http::Message("version", *shown.version)
                                          : http::Message("revision", *shown.revision),
                               {"ephemeral", is_ephemeral(step.key) ? 1 : 0}});

@@ -161,8 +161,9 @@ Result<Message> write_v1(Arrival& arrival, const Method& method, Fields request)
 void send_v1_and_hang_up(Arrival& arrival, const Method& method, const Fields& request,
                          Duration after) {
   Caller& caller = arrival.caller;
-  const auto connection = caller.connect(arrival.random.below(caller.issuer().endpoints().size()),
-                                         caller.is_grpc() || arrival.random.chance(1, 2));
+  const bool is_http2 = caller.is_grpc() || arrival.random.chance(1, 2);
+  const auto connection =
+      caller.connect(arrival.random.below(caller.issuer().endpoints().size()), is_http2);
   connection->send(v1_exchange(caller, method, request));
   arrival.s.sleep_until(caller.now() + after);
 }
