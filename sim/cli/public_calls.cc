@@ -55,7 +55,7 @@ std::vector<std::string> public_calls() {
 
 std::string_view exemption_of_call(std::string_view call) {
   for (const auto& [reason, calls] : kUndrawnCalls)
-    if (std::ranges::contains(split_list(calls, ' '), call)) return reason;
+    if (std::ranges::count(split_list(calls, ' '), call) > 0) return reason;
   return {};
 }
 

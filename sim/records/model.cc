@@ -286,7 +286,7 @@ std::string_view run_service(const ServiceStep& step, const Call& call, State& s
     return state.locks[call.is_ephemeral ? 1 : 0].run(*lock, call);
   if (const auto* lease = std::get_if<LeaseStep>(&step))
     return state.leases[lease->lease].run(
-        *lease, call, std::ranges::contains(state.records, lease->lease, &Record::lease));
+        *lease, call, std::ranges::count(state.records, lease->lease, &Record::lease) > 0);
   return state.sequence.run(std::get<SequenceStep>(step), call);
 }
 

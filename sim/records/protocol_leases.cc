@@ -13,7 +13,7 @@ Result<> note_keys(Actor& actor, Call& call, size_t lease, const std::vector<std
   call.is_snapshot = true;
   size_t listed = 0;
   for (size_t key = 0; key < kNames; ++key) {
-    const bool is_listed = std::ranges::contains(keys, actor.round.name(key));
+    const bool is_listed = std::ranges::count(keys, actor.round.name(key)) > 0;
     listed += is_listed ? 1 : 0;
     call.steps.push_back(
         {.key = key, .before = is_listed ? Seen{.lease = lease} : Seen{.other_lease = lease}});

@@ -234,7 +234,7 @@ Call Caller::start(Route route, const Method& method, const Fields& request) {
 
 void Caller::count(const Method& method, const Fields& request) {
   if (method.rpc.ends_with("Transactions/Read") ||
-      std::ranges::contains(request, "CoordinatorKey", &Message::name))
+      std::ranges::count(request, "CoordinatorKey", &Message::name) > 0)
     issuer_.state().session_calls.push_back(issuer_.state().now());
   for (const std::string& name : calls_in(method.rpc, request))
     issuer_.state().requests.count(name);
