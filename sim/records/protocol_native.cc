@@ -155,6 +155,7 @@ Result<> native_transaction(Actor& actor, Call& call) {
     call.protocol += " in a bucket";
   } else if (random.chance(1, 4)) {
     options.locks = true;
+    actor.issuer.state().session_calls.push_back(actor.issuer.state().now());
     call.protocol += " under locks";
   } else if (puts_all_reads(call) && random.chance(1, 2)) {
     options.isolation = client::Isolation::kSnapshot;

@@ -41,6 +41,7 @@ std::string script_text(Actor& actor, const Call& call) {
   }
   text += "return [" + results + "]\n";
   if (actor.random.chance(3, 4)) return text;
+  actor.issuer.state().session_calls.push_back(actor.issuer.state().now());
   return "begin (locking=pessimistic, autoCommit=true)\n" + text + "end";
 }
 
