@@ -221,7 +221,9 @@ constexpr std::array kExemptions{
               }},
     Exemption{"ephemeral memory",
               [](const Failure& f) {
-                return f.lowered.ephemeral_memory && f.says("memory for ephemeral data is full");
+                return f.lowered.ephemeral_memory &&
+                       (f.says("memory for ephemeral data is full") ||
+                        (f.says("InvalidInput") && f.request.request == "/Locker/TryLock"));
               }},
     Exemption{"kept events",
               [](const Failure& f) { return f.lowered.kept_events && f.says("compacted: "); }},

@@ -9,8 +9,9 @@ namespace kahuna::sim {
 void Growth::fit(size_t node, node::Options& options) {
   options.guards_growth = is_guarded_;
   if (!is_guarded_ || node != 0) return;
-  if (!named_) named_ = options.cluster;
-  options.cluster = named_;
+  // A clone gets these options too, while the running node still lacks the id.
+  if (!named_ && !nodes_[0].node) named_ = options.cluster;
+  if (named_) options.cluster = named_;
 }
 
 void Growth::poll() {
