@@ -138,8 +138,14 @@ static void attach_and_put(Client& client, uint64_t lease, Request put, int atte
         });
         client.ask(Request(put), [&client, lease, attempts, put,
                                   done = std::move(done)](Result<Reply> written) mutable {
-          if (!written && attempts > 1 && written.error().reason == Reason::kLeaseEnded)
+          const bool is_void = !written && written.error().reason == Reason::kLeaseEnded;
+          if (is_void && attempts > 1)
             return attach_and_put(client, lease, std::move(put), attempts - 1, std::move(done));
+          // Only a failed attachment shows that the lease has ended.
+          if (is_void)
+            return done(fail(ErrorCode::kUnavailable,
+                             "the key's attachment to its lease was too old at each attempt; "
+                             "nothing was written, so send the put again"));
           if (!written) return done(fail(std::move(written.error())));
           done(WriteReply{.done = written->done,
                           .revision = written->revision,

@@ -76,6 +76,22 @@ TEST_F(OneNode, APutAttachesItsKeyAgainWhileTheLeaseIsAlive) {
   }
 }
 
+TEST_F(OneNode, APutDoesNotCallALeaseEndedThatTakesEachAttachment) {
+  node_.script = [](const testing::Asked& request) -> testing::Told {
+    if (request.kind != wire::RequestKind::LeaseAttach)
+      return {.error = ErrorCode::kInvalid,
+              .text = "its lease has ended, or must be attached anew"};
+    return {.outcome = wire::Outcome::Done,
+            .body = make_body([](auto& builder) { return leases::CreateAttached(builder, 1, 1); })};
+  };
+  ErrorCode code = ErrorCode::kOk;
+  put_under_lease(*client_, "k", "v", 7, {}, [&](const Result<WriteReply>& reply) {
+    if (!reply) code = reply.error().code;
+  });
+  world_.advance(1_s);
+  EXPECT_EQ(code, ErrorCode::kUnavailable);
+}
+
 TEST_F(OneNode, ABucketMayEndWithASlash) {
   node_.script = [](const testing::Asked& request) {
     testing::Told response;
