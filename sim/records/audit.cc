@@ -18,9 +18,11 @@ void audit_revision(Actor& actor, const Call& call) {
   const Seen& shown = step.before;
   if (step.writes() || !shown.revision || !shown.version || !shown.value || actor.round.has_pushed)
     return;
+  // No version of the round is older.
+  const Duration age = Duration::millis(actor.now_ms() - actor.round.calls.front().began_ms);
   const bool by_version = !is_ephemeral(step.key) && actor.random.chance(1, 3) &&
                           actor.now_ms() - call.began_ms < 100 && call.way == "native" &&
-                          actor.workload().limits.retention >= Duration::seconds(10) &&
+                          actor.workload().limits.retention >= age + Duration::seconds(10) &&
                           !is_unusable(*shown.version);
   http::Arrival arrival = actor.over_http(call);
   const char* const key_field = actor.random.chance(1, 4) ? "raw_key" : "key";
