@@ -170,5 +170,8 @@ export async function putUnder(
       if (!(error instanceof InvalidRequest && error.reason === 'lease-ended')) throw error;
     }
   }
-  throw new LeaseLost(`the lease ${name} has ended`);
+  // Only a failed attachment shows that the lease has ended.
+  throw new Unavailable(
+    "the key's attachment to its lease was too old at each attempt; the key was not written",
+  );
 }

@@ -131,4 +131,7 @@ async def put_under(dispatcher: Dispatcher, lease: HasId | str, put: Request) ->
             # After a merge, the key's partition refuses earlier attachments of a living lease too.
             if error.reason != "lease-ended":
                 raise
-    raise _ended(name)
+    # Only a failed attachment shows that the lease has ended.
+    raise Unavailable(
+        "the key's attachment to its lease was too old at each attempt; the key was not written"
+    )
