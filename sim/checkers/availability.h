@@ -36,7 +36,7 @@ struct HealthyPeriod {
   Duration request_timeout = Duration::seconds(10);  // of a node, for requests that name none
   LoweredLimits lowered;
   bool has_quotas = false;          // a client has set one
-  std::vector<Time> session_calls;  // of sessions and interactive transactions over HTTP
+  std::vector<Time> session_calls;  // of sessions, and of other calls that take explicit locks
 
   bool covers(Time began, Time ended) const { return from <= began && ended <= to; }
 };

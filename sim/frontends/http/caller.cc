@@ -363,10 +363,10 @@ Result<Message> Caller::check_type(const Method& method, Message reply, Time beg
     return reply;
   note_type(method, reply, began);
   if (type == kAborted) return fail(kWasAborted, "aborted");
-  // Runs keep old versions only briefly, and a read of a snapshot that is gone is invalid.
   // A new lock is invalid while held ones fill the ephemeral memory.
   const bool is_full = type == kInvalidInput && method.rpc == "/Locker/TryLock" &&
                        issuer_.state().workload.limits.evicts_ephemeral_keys;
+  // Runs keep old versions only briefly, and a read of a snapshot that is gone is invalid.
   if (type == kMustRetry || type == kAlreadyLocked || is_full ||
       (type == kInvalidInput && method.rpc.starts_with("/KeyValuer/")) ||
       (type == kSequenceMustRetry && method.rpc.starts_with("/Sequencer/")))
