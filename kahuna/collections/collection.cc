@@ -447,7 +447,8 @@ Result<std::string> Collection::save() {
 Result<std::string> Collection::save_tree() {
   std::string tail;
   if (has_deadlines()) {
-    ASSIGN_OR_RETURN(const DeadlineSummary summary, deadlines().summarize(size_));
+    ASSIGN_OR_RETURN(DeadlineSummary summary, deadlines().summarize(size_));
+    ASSIGN_OR_RETURN(summary.expired_ms, last_expired_ms());
     tail = summary.bytes();
   }
   RETURN_IF_ERROR(pages_.flush());

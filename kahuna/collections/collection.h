@@ -5,7 +5,8 @@
 //   COL2 nothing is written before save(), and a flat collection reads no page;
 //   COL3 values and pages may hold any bytes. Damage is an error with the code kInvalid;
 //   COL4 a field whose deadline has passed (Storage::now_ms()) is absent for all calls but visit().
-//        Each save() removes some of these fields.
+//        Each save() removes some of these fields;
+//   COL5 save() records the expiry of the others. So they stay absent for a node with a slower clock.
 #pragma once
 
 #include <array>
@@ -90,6 +91,8 @@ class Collection {
   uint64_t size() const { return is_flat_ ? flat_.size() : size_ - expired_; }
   // Those that the hash still stores.
   uint64_t expired_fields() const { return expired_; }
+  // Whether a field has expired only by the clock of Storage, so that save() must record it (COL5).
+  Result<bool> has_unrecorded_expiry();
 
   // Returns false to end the visit. The element is valid during the call. The function may use
   // Storage and other collections, but not this one.
@@ -157,7 +160,9 @@ class Collection {
   FieldDeadlines deadlines() { return {pages_, roots_[1]}; }
   bool has_deadlines() const { return type_ == Type::kHash && roots_[1].leaf_bytes > 0; }
   bool is_over(int64_t expires_ms) const { return expires_ms != 0 && expires_ms <= now_ms_; }
-  Result<> count_expired(std::string_view summary);
+  Result<> count_expired(std::string_view tail);
+  // 0: no expired field is stored.
+  Result<int64_t> last_expired_ms();
   // False: the field has expired.
   Result<bool> add_deadline(Element& element);
   Result<> erase_field(std::string_view name, int64_t expires_ms);
@@ -174,9 +179,10 @@ class Collection {
 
   std::array<Root, 2> roots_;
   uint64_t size_ = 0;
-  uint64_t expired_ = 0;  // of these, by now_ms_
-  uint64_t added_ = 0;    // since it was opened
-  int64_t now_ms_ = 0;    // 0: the hash had no deadlines when it was opened
+  uint64_t expired_ = 0;     // of these, by now_ms_
+  uint64_t added_ = 0;       // since it was opened
+  int64_t now_ms_ = 0;       // 0: the hash had no deadlines when it was opened
+  int64_t recorded_ms_ = 0;  // DeadlineSummary::expired_ms, when it was opened
   // Numbers the insertions into a hash or a set. Every save adds one, so that the value changes.
   uint64_t sequence_ = 0;
 };

@@ -6,6 +6,8 @@ namespace kahuna::collections {
 namespace {
 
 constexpr size_t kDeadlineBytes = 8;
+// A summary has three words. Each has a time, and above it two bytes of `expired_ms`.
+constexpr size_t kTimeBytes = 6, kShareBytes = kDeadlineBytes - kTimeBytes;
 
 std::string key_by_deadline(int64_t deadline_ms, std::string_view name = {}) {
   std::string key = "d";
@@ -24,19 +26,30 @@ bool is_deadline(uint64_t number) {
 }  // namespace
 
 DeadlineSummary DeadlineSummary::read(std::string_view tail) {
-  DeadlineSummary summary;
-  for (int64_t* time : {&summary.first_ms, &summary.last_ms, &summary.key_ms}) {
+  const auto take_time = [](std::string_view bytes) {
     uint64_t number = 0;
-    take_little_endian(tail, kDeadlineBytes, number);
-    *time = static_cast<int64_t>(number & kFieldDeadlineMsMax);
+    take_little_endian(bytes, kTimeBytes, number);
+    return static_cast<int64_t>(number & kFieldDeadlineMsMax);
+  };
+  DeadlineSummary summary;
+  std::string shares;
+  for (int64_t* time : {&summary.first_ms, &summary.last_ms, &summary.key_ms}) {
+    *time = take_time(tail);
+    shares += tail.substr(kTimeBytes, kShareBytes);
+    tail.remove_prefix(kDeadlineBytes);
   }
+  summary.expired_ms = take_time(shares);
   return summary;
 }
 
 std::string DeadlineSummary::bytes() const {
   std::string tail;
-  for (const int64_t time : {first_ms, last_ms, key_ms})
-    add_little_endian(tail, static_cast<uint64_t>(time), kDeadlineBytes);
+  auto shares = static_cast<uint64_t>(expired_ms);
+  for (const int64_t time : {first_ms, last_ms, key_ms}) {
+    add_little_endian(tail, static_cast<uint64_t>(time), kTimeBytes);
+    add_little_endian(tail, shares, kShareBytes);
+    shares >>= 8 * kShareBytes;
+  }
   return tail;
 }
 

@@ -23,6 +23,8 @@ struct DeadlineSummary {
   int64_t first_ms = 0;  // the earliest deadline
   int64_t last_ms = 0;   // the latest one; 0: some field has none
   int64_t key_ms = 0;    // the key's own deadline (key_expiry.h); 0: it has none
+  // The latest deadline of the expired fields that are still stored (COL5 of collection.h); 0: none.
+  int64_t expired_ms = 0;
 
   // `tail` has kBytes.
   static DeadlineSummary read(std::string_view tail);

@@ -26,6 +26,7 @@ OwnExpiry own_expiry(std::string_view value, TtlMs stored_ms, int64_t now_ms) {
     own.ttl_ms = fields->key_ms == 0 || !stored_ms
                      ? std::nullopt
                      : TtlMs(*stored_ms + std::max<int64_t>(fields->key_ms - fields->last_ms, 0));
+  own.has_expired_fields = fields && fields->first_ms <= std::max(now_ms, fields->expired_ms);
   own.is_emptied = fields && fields->last_ms != 0 && fields->last_ms <= now_ms;
   own.is_due = own.ttl_ms && *own.ttl_ms <= 0;
   if (own.is_due) own.ttl_ms = 1;

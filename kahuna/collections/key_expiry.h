@@ -30,7 +30,8 @@ inline bool needs_translation(std::string_view value, TtlMs stored_ms) {
 struct OwnExpiry {
   TtlMs ttl_ms;  // 1 at least
   bool is_held = false;
-  bool is_due = false;      // the key's own time is over
+  bool is_due = false;  // the key's own time is over
+  bool has_expired_fields = false;
   bool is_emptied = false;  // all its fields have expired
 
   // The partition has yet to remove it.

@@ -43,6 +43,7 @@ struct StoredKey final : Storage {
     pages.erase(id);
   }
   uint64_t random() override { return ++draws; }
+  int64_t now_ms() override { return clock_ms; }
 
   Collection open() {
     read.clear();
@@ -71,6 +72,7 @@ struct StoredKey final : Storage {
   std::set<PageId> read;  // since open()
   size_t writes = 0;      // likewise
   uint64_t draws = 0;
+  int64_t clock_ms = 0;
 };
 
 // Applies random operations to a collection and to a vector in the order of items().
@@ -293,6 +295,33 @@ TEST(StoredString, FollowsAStringAcrossItsPages) {
   EXPECT_TRUE(read_string(key, "key", key.value).value() == model);
   key.pages.erase(key.pages.begin());
   EXPECT_EQ(read_string(key, "key", key.value).error().code, ErrorCode::kInvalid);
+}
+
+TEST(Collection, ExpiredFieldsStayAbsentForASlowerClock) {
+  constexpr int64_t kDeadlineMs = 1'800'000'000'000;
+  StoredKey key(Type::kHash);
+  key.clock_ms = kDeadlineMs - 100;
+  key.fill(500);
+  Collection hash = key.open();
+  for (size_t i = 0; i < 400; ++i)
+    ASSERT_TRUE(hash.set_deadline(key.numbered(i).name, kDeadlineMs));
+  EXPECT_EQ(hash.has_unrecorded_expiry(), false);
+  key.save(hash);
+
+  key.clock_ms = kDeadlineMs + 50;
+  hash = key.open();
+  EXPECT_EQ(hash.has_unrecorded_expiry(), true);
+  key.save(hash);
+
+  key.clock_ms = kDeadlineMs - 100;
+  hash = key.open();
+  EXPECT_EQ(hash.size(), 100U);
+  EXPECT_GT(hash.expired_fields(), 0U);
+  EXPECT_EQ(hash.has_unrecorded_expiry(), false);
+  // By this clock, the new deadline lies in the future.
+  ASSERT_TRUE(hash.set_deadline(key.numbered(499).name, kDeadlineMs - 50));
+  key.save(hash);
+  EXPECT_EQ(key.open().size(), 100U);
 }
 
 TEST(Collection, CopyHasItsOwnPages) {

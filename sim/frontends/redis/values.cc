@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <map>
 
+#include "kahuna/client/keys.h"
 #include "runtime/probe.h"
 #include "sim/frontends/redis/round.h"
 
@@ -18,10 +19,10 @@ class ValueRound : public Round {
 
   void run() {
     expect("FLUSHDB", "OK");
-    // A step of the clocks ends any deadline.
-    if (caller().transcript().has_steady_clocks && random().chance(2, 3)) return expire_fields();
     if (random().chance(1, 2) && std::exchange(caller().transcript().affords_bitmap, false))
       return set_bits();
+    // A step of the clocks ends any deadline.
+    if (caller().transcript().has_steady_clocks && random().chance(4, 5)) return expire_fields();
     count_elements();
   }
 
@@ -45,19 +46,28 @@ class ValueRound : public Round {
       expect_ttl("HPTTL h FIELDS 1 " + field, has_deadline_[field] ? kLongMs : -1);
     }
     check_other_units();
-    expect(fmt::format("HPEXPIRE h {} FIELDS 2 f0 f1", random().between(1, 600)), "1 1");
+    expect(fmt::format("HPEXPIRE h {} FIELDS 2 f0 f1", random().between(1, 300)), "1 1");
     has_deadline_.erase("f0");
     has_deadline_.erase("f1");
     await_number("HLEN h", size - 2, size);
     expect("MULTI;HSETNX h f0 new;HPTTL h FIELDS 2 f0 f1;HLEN h;EXEC",
            fmt::format("1 -1 -2 {}", size - 1));
     expect_ttl("PTTL h", key_expires ? 2 * kLongMs : -1);
-    std::string all = fmt::format("HPEXPIRE h 300 FIELDS {} f0", size - 1);
+    std::string all = fmt::format("FIELDS {} f0", size - 1);
     for (const auto& each : has_deadline_) all += " " + each.first;
-    expect(all, "");
+    if (random().chance(1, 2)) persist_key(all, key_expires);
+    expect("HPEXPIRE h 300 " + all, "");
     await_number("EXISTS h", 0, 1);
     await_number("DBSIZE", 0, 1);
     if (!has_ended()) SOMETIMES(sim_redis_hash_ends_with_its_last_field);
+  }
+
+  // The partition stores the end of the last field as the key's time to live, and must not show it.
+  void persist_key(const std::string& all_fields, bool key_expires) {
+    expect(fmt::format("HPEXPIRE h {} {}", kLongMs, all_fields), "");
+    expect_ttl("PTTL h", key_expires ? 2 * kLongMs : -1);
+    expect("PERSIST h", key_expires ? "1" : "0");
+    expect_ttl("PTTL h", -1);
   }
 
   void change_field(const std::string& field) {
@@ -95,14 +105,15 @@ class ValueRound : public Round {
     require(ms < 0 ? found == ms : std::abs(found - ms) < 2 * kWallErrorMs, std::to_string(ms));
   }
 
-  // The nodes' clocks may differ by seconds, so a late expiry is no violation.
+  // The nodes' clocks may differ by seconds, so a late expiry is no violation. An expiry that one
+  // node has shown must hold on all.
   void await_number(const std::string& text, uint64_t wanted, uint64_t most) {
-    constexpr int kPollsMax = 8;
+    constexpr int kPollsMax = 24;
     for (int i = 0; i < kPollsMax && !has_ended(); ++i) {
-      sleep(Duration::millis(400));
+      sleep(Duration::millis(10) * (i + 1));
       const auto found = static_cast<uint64_t>(number_of(text));
       require(found >= wanted && found <= most, fmt::format("{} to {}", wanted, most));
-      if (found == wanted) return;
+      if (found == wanted) return expect(text, std::to_string(wanted));
     }
     end();
   }
@@ -135,14 +146,21 @@ class ValueRound : public Round {
     expect("MULTI;BITCOUNT bits;BITPOS bits 1;STRLEN bits;EXEC",
            fmt::format("{} {} {}", bits.size(), *bits.begin(), (kBits / 8) + 1));
     if (has_ended()) return;
-    const auto found = await<Result<std::optional<client::Value>>>(suspend(), [&](auto done) {
-      caller().issuer.client().get(fmt::format("__kahuna:~db{}:bits", database()), std::nullopt,
-                                   std::move(done));
-    });
+    const auto read = [&](std::optional<Revision> revision) {
+      return await<Result<std::optional<client::Found>>>(suspend(), [&](auto done) {
+        client::read(caller().issuer.client(), fmt::format("__kahuna:~db{}:bits", database()),
+                     {.revision = revision}, std::move(done));
+      });
+    };
+    const auto found = read({});
     std::string bytes((kBits / 8) + 1, '\0');
     for (const uint64_t bit : bits)
       bytes[bit / 8] = static_cast<char>(bytes[bit / 8] | (0x80 >> (bit % 8)));
-    if (found) require(*found && (*found)->value == bytes, "the same bytes in a native read");
+    if (found) require(*found && (*found)->value.value == bytes, "the same bytes in a native read");
+    expect("SETRANGE bits 0 changed", std::to_string(bytes.size()));
+    if (found && *found && !has_ended())
+      if (const auto earlier = read((*found)->value.revision); earlier && *earlier)
+        require((*earlier)->value.value == bytes, "the earlier bytes at the earlier revision");
     expect("DEL bits", "1");
   }
 

@@ -27,6 +27,7 @@ class Read final : public KeyRecorder {
     const collections::OwnExpiry own = collections::own_expiry(seen_.value, seen_.ttl_ms, now_ms());
     seen_.ttl_ms = own.ttl_ms;
     if (own.is_absent()) seen_ = {};
+    needs_transaction = own.has_expired_fields && !own.is_held;  // which records their expiry
   }
   bool exists() const { return seen_.exists; }
   int64_t now_ms() override { return now_ms_ != 0 ? now_ms_ : now_ms_ = cluster_.wall_ms(); }

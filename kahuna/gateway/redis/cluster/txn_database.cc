@@ -195,6 +195,8 @@ Result<Database::Seen> TxnDatabase::read(std::string_view key, bool needs_value)
     progress_.count(0, 0, cluster_.host.clock->now() - sent);
     RETURN_IF_ERROR(note_found(key, std::move(seen), needs_value));
   }
+  if (slot.found && slot.found->has_expired_fields && !slot.is_written())
+    RETURN_IF_ERROR(record_expiry(key, *slot.found));
   if (counts_lookups_)
     ++(!slot.removes && (slot.value || slot.found->seen.exists) ? lookups_.hits : lookups_.misses);
   if (slot.removes) return Seen();

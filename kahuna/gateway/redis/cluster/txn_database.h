@@ -148,6 +148,7 @@ class TxnDatabase final : public Database {
     bool is_guess = false;       // its read was skipped
     bool loses_ttl = false;      // a write must not keep its stored time to live
     bool is_of_clients = false;  // an import reads it as absent
+    bool has_expired_fields = false;
   };
   struct Page {
     std::optional<std::string> stored, written;  // empty: there is no such page
@@ -199,6 +200,7 @@ class TxnDatabase final : public Database {
   Slot& slot_to_write(std::string_view key);
   // txn_expiry.cc
   void translate_found(std::string_view key, Found& found);
+  Result<> record_expiry(std::string_view key, const Found& found);
   void translate_written(std::string_view key, Slot& slot);
 
   void write_value(std::string_view key, const Slot& slot);

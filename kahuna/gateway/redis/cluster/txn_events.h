@@ -26,6 +26,11 @@ class TxnEvents {
   void on_event(std::string_view key, std::string_view name) {
     if (command_) add(key, event_code(name));
   }
+  // Whichever command has noticed them.
+  void on_expired_fields(std::string_view key, bool is_emptied) {
+    add(key, event_code("hexpired"));
+    if (is_emptied) add(key, event_code("del"));
+  }
   bool is_empty() const { return events_.empty(); }
   // Follows the attempt's writes.
   void pass_to(txn::Attempt& attempt, Pacer pacer);

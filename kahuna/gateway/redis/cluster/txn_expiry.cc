@@ -1,5 +1,6 @@
 // The times to live of a TxnDatabase. Commands see a key's own time, and the partition stores that of
 // collections/key_expiry.h.
+#include "kahuna/collections/collection.h"
 #include "kahuna/collections/key_expiry.h"
 #include "kahuna/gateway/redis/cluster/cluster.h"
 #include "kahuna/gateway/redis/cluster/txn_database.h"
@@ -20,12 +21,35 @@ void TxnDatabase::translate_found(std::string_view key, Found& found) {
   found.loses_ttl = !own.is_held && collections::has_field_deadlines(seen.value);
   seen.ttl_ms = own.ttl_ms;
   seen.is_held = own.is_held;
+  found.has_expired_fields = own.has_expired_fields && !own.is_held && !holds_keys_;
   if (holds_keys_ ? own.is_held : !own.is_absent()) return;
   SOMETIMES(redis_stored_key_reads_as_absent);
   seen = {.is_held = own.is_held};
   found.loses_ttl = true;
   found.lacks_value = false;
   found.is_of_clients = holds_keys_;
+}
+
+// The nodes' clocks differ a little. So the first command that finds a field expired writes the
+// hash, even if it only reads. Otherwise HGET could answer nil, and then find the field on the next
+// node.
+Result<> TxnDatabase::record_expiry(std::string_view key, const Found& found) {
+  using collections::Collection;
+  std::string value;
+  if (found.seen.exists) {
+    ASSIGN_OR_RETURN(Collection hash,
+                     Collection::open(*this, key, collections::Type::kHash, found.seen.value));
+    ASSIGN_OR_RETURN(const bool is_new, hash.has_unrecorded_expiry());
+    if (!is_new) return {};
+    ASSIGN_OR_RETURN(value, hash.save());
+  }
+  SOMETIMES(redis_command_records_expired_fields);
+  // The events of the running command do not describe this write.
+  TxnEvents events = std::exchange(events_, {});
+  value.empty() ? remove(key) : replace(key, value);
+  events.on_expired_fields(key, /*is_emptied=*/value.empty());
+  events_ = std::move(events);
+  return {};
 }
 
 std::vector<std::string> TxnDatabase::replaced_keys() const {
