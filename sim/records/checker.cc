@@ -54,13 +54,15 @@ class Search {
     return now;
   }
 
-  // The parts on which the next reply may depend. Whatever else may happen can wait.
+  // The parts on which the next reply may depend. Whatever else may happen can wait, unless its
+  // time ends before that reply.
   Parts next_parts(const Moment& now) const {
     Parts parts, before;
     do {
       before = parts;
       for (size_t i = now.first; i < calls_.size(); ++i)
-        if (may_be_next(i, now) && (calls_[i].ended != UINT64_MAX || (parts & parts_[i]).any()))
+        if (may_be_next(i, now) && (i < moves_.required || (parts & parts_[i]).any() ||
+                                    calls_[i].ended <= calls_[now.first].ended))
           parts |= parts_[i];
     } while (parts != before);
     return parts;

@@ -243,6 +243,18 @@ TEST(RecordsChecker, LetsAnEphemeralKeyVanishOnlyAtALoss) {
              loss_at(35)));
 }
 
+TEST(RecordsChecker, LeavesTheAttemptsOfAnotherKeyForLater) {
+  std::vector<Call> calls;
+  for (int i = 0; i < 8; ++i) {
+    calls.push_back(put(std::to_string(i), 0, kNames));
+    calls.back().outcome = Call::Outcome::kUnknown;
+  }
+  // The first order of these two puts is the wrong one.
+  calls.insert(calls.end(), {put("1"), concurrent(put("2")), get({.value = "1"})});
+  const std::vector losses{Loss{.event = 1'000, .range = {}}};
+  EXPECT_EQ(check_round(round_of(calls), losses, /*states_max=*/100).finding, Finding::kOk);
+}
+
 TEST(RecordsChecker, ReportsASearchThatIsCutShort) {
   EXPECT_EQ(check_round(round_of({put("1"), put("2")}), {}, 1).finding, Finding::kUndecided);
 }
