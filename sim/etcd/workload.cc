@@ -79,11 +79,14 @@ class EtcdGenerator final : public Generator {
       return caller_->call({.rpc = Rpc::kCompact, .revision = draws.revision()}, arrival);
     if (percent < 73) return begin_watch(draws.watch(), arrival);
     if (percent < 80) return begin_competing(arrival);
-    if (percent < 84 || leases_.empty())
-      return grant({.rpc = Rpc::kGrant,
-                    .lease = random.chance(1, 2) ? fresh : 0,
-                    .seconds = int64_t(random.between(1, 4))},
-                   arrival);
+    if (percent < 84 || leases_.empty()) {
+      const auto seconds = int64_t(random.between(1, 4));
+      // Two leases then end together.
+      if (random.chance(1, 2)) grant({.rpc = Rpc::kGrant, .seconds = seconds}, arrival);
+      return grant(
+          {.rpc = Rpc::kGrant, .lease = random.chance(1, 2) ? fresh : 0, .seconds = seconds},
+          arrival);
+    }
     const Rpc rpc = percent < 94 ? Rpc::kKeepAlive : percent < 98 ? Rpc::kTimeToLive : Rpc::kRevoke;
     caller_->call({.rpc = rpc, .lease = draws.lease()}, arrival, [this](const Call& call) {
       if (call.request.rpc == Rpc::kKeepAlive && call.is_ok() && call.answer.seconds == 0)

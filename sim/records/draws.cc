@@ -125,7 +125,9 @@ class CallDraw {
     while (steps.size() < count) {
       Step step = outline(pick(random_, theme_.verbs));
       const bool may_follow_write =
-          protocol.shape == Shape::kSteps ? step.condition.kind != If::kRevision : !step.writes();
+          protocol.shape == Shape::kSteps
+              ? step.condition.kind != If::kRevision
+              : !step.writes() || (step.keeps_ttl && protocol.shape == Shape::kReadsThenWrites);
       if (!protocol.accepts(step)) continue;
       if (written[step.key] && !may_follow_write) {
         --count;

@@ -12,7 +12,7 @@ namespace kahuna::sim::records {
 enum class Shape : uint8_t {
   kOneStep,
   kSteps,
-  kReadsThenWrites,  // it writes each key once
+  kReadsThenWrites,  // only a put that keeps the time to live writes a key again
   kPlan,             // guards and two branches, which write each key once
   kBucket,           // reads of the keys that share a bucket
   kListing,          // reads of all keys, from a snapshot
