@@ -560,6 +560,17 @@ class ClientTest(unittest.TestCase):
             self.assertTrue(db.transaction(lambda txn: txn.lock_bucket("renewed") or renewed.wait(60), timeout=60))
         self.assertTrue(eventually(lambda: all(each.name != "kahuna: renews locks" for each in threading.enumerate())))
 
+    def test_outdated_attachments_do_not_end_a_living_lease(self) -> None:
+        async def refuse(dispatcher: Dispatcher, request: Request, *rest: object, **options: object) -> Response:
+            if request.kind == Kind.PUT:
+                raise kahuna.InvalidRequest("the attachment is too old", reason="lease-ended")
+            return await real_call(dispatcher, request, *rest, **options)
+
+        real_call = Dispatcher.call
+        with db.lease(600) as lease, mock.patch.object(Dispatcher, "call", refuse):
+            self.assertRaises(kahuna.Unavailable, db.put, "outdated/k", "", lease=lease)
+            lease.check()
+
     def test_a_large_transaction_writes_under_a_lease(self) -> None:
         def body(txn: kahuna.Transaction) -> None:
             txn.put("large-lease/k", "", lease=lease)

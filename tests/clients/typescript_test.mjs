@@ -765,6 +765,17 @@ await test('results are written as JSON without loss', async () => {
   same(json(await sequence.reserve(2)), { first: `${start}`, last: `${start + 1n}` });
 });
 
+await test('outdated attachments do not end a living lease', async (t) => {
+  const { call } = Dispatcher.prototype;
+  t.mock.method(Dispatcher.prototype, 'call', async function (request, ...rest) {
+    if (request.kind !== Kind.Put) return call.call(this, request, ...rest);
+    throw new kahuna.InvalidRequest('too old', { reason: 'lease-ended' });
+  });
+  const lease = await db.lease({ ttlMs: 600_000 });
+  await rejects(db.put('outdated/k', '', { lease }), kahuna.Unavailable);
+  await lease.release();
+});
+
 await test('a node from before 0.5.0 is refused', async () => {
   const client = connect({ endpoints: world.old });
   const message = /before 0\.5\.0; upgrade the cluster/;
