@@ -162,6 +162,9 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
           return scan.done(fail(std::move(noted.error())));
       for (const auto& [key, write] : state.writes.last()) {
         if (!scan.covers(key) || (!whole && key > last)) continue;
+        if (const auto stored = scan.found.find(key); stored != scan.found.end())
+          for (auto [each, end] = state.writes.kept().equal_range(key); each != end; ++each)
+            each->second.apply_to(stored->second);
         if (write.value)
           write.apply_to(scan.found.try_emplace(key, Item{.key = key}).first->second);
         else

@@ -47,12 +47,16 @@ void AttemptWrites::add_keeping_expiry(std::string_view key, std::string_view va
   const auto before = last_.find(key);
   if (before == last_.end() || before->second.unit < unit_)
     return add(key, {.value = std::string(value), .keeps = Keeps::kExpiry});
-  const Write& own = before->second;
-  // An extension has kept the lease, and set the time to live.
-  const Keeps of_extension = own.ttl ? Keeps::kExpiry : Keeps::kLease;
+  Write& own = before->second;
+  // An extension changes nothing if the key is absent, and only the commit knows that. So it stays
+  // a write of its own.
+  if (own.keeps == Keeps::kValue) {
+    bytes_ += key.size();
+    kept_.emplace(key, std::exchange(own, {.keeps = Keeps::kExpiry, .unit = unit_}));
+  }
   add(key, {.value = std::string(value),
             .ttl = own.ttl,
-            .keeps = own.keeps == Keeps::kValue ? of_extension : own.keeps,
+            .keeps = own.keeps,
             .attachment = own.attachment});
 }
 
