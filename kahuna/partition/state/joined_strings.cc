@@ -3,6 +3,7 @@
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/paged_strings.h"
 #include "kahuna/partition/format/position.h"
+#include "kahuna/partition/format/versions.h"
 #include "kahuna/partition/indexes/head_pool.h"
 #include "runtime/old_levels.h"
 #include "runtime/probe.h"
@@ -20,7 +21,13 @@ Result<std::unique_ptr<BlockedRead>> join_string(StateMachine& state, const Quer
   page.takes_headers = true;
   // A read may name an earlier revision.
   ASSIGN_OR_RETURN(const auto newest, state.seen(position_of(key), query.at));
-  if (newest.revision > record.revision) page.at = record.version;
+  const bool is_earlier = newest.revision > record.revision;
+  // Pages are read by version, so they would be those of another revision.
+  if (is_earlier && is_unusable_version(record.version))
+    return fail(ErrorCode::kInvalid,
+                "this revision of a large string shares its version with a later one, so its bytes "
+                "are not kept; read a later revision");
+  if (is_earlier) page.at = record.version;
   std::string text;
   text.reserve(paged->bytes);
   Result<>
