@@ -86,6 +86,10 @@ std::optional<std::vector<journal::RangeItem>> ranges_of(SimDisk& disk, const Se
     auto file = disk.open(place.path, OpenOptions{});
     std::array<std::byte, journal::kSectorBytes> sector;
     if (!file || !SimDisk::peek(**file, place.offset, sector)) return std::nullopt;
+    // After a failed sync only the page cache has the header, and a power loss would take it too.
+    if (((*file)->pages[place.offset / kPageBytes].dirty &
+         sector_mask(place.offset % kPageBytes, sector.size())) != 0)
+      return std::nullopt;
     auto slot = journal::decode_slot(sector, &items);
     if (!slot) return std::nullopt;
     parts = slot->parts;
