@@ -9,7 +9,7 @@ import unittest
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import Cluster, until
-from harness.resp import Client, ErrorReply, Unanswered
+from harness.resp import Client, ErrorReply, Unanswered, encode
 
 import kahuna
 
@@ -96,6 +96,20 @@ class OneNode(unittest.TestCase):
         self.assertGreater(int(after["total_net_input_bytes"]), 5000)
         self.assertGreaterEqual(int(after["used_memory_peak"]), int(after["used_memory"]))
         until("the expiry is counted", lambda: info(self.node, "stats")["expired_keys"] == "1")
+
+    def test_a_pipeline_stores_a_script_again_only_after_a_flush(self) -> None:
+        def pipeline(commands: list[tuple[str | bytes, ...]]) -> list[object]:
+            self.node.socket.sendall(b"".join(encode(*each) for each in commands))
+            return [self.node.reply() for _ in commands]
+
+        text = "return 1"
+        load, sha = ("SCRIPT", "LOAD", text), self.node("SCRIPT", "LOAD", text)
+        key = f"__kahuna:~redis:script:{sha.decode()}"
+        self.assertEqual(pipeline([load, ("EVALSHA", sha, "0")] * 50), [sha, 1] * 50)
+        self.assertLess(self.cluster.json("get", key)["revision"], 10)
+        # EVAL brings the text back into the node's cache, but the cluster keeps that for an hour only.
+        pipeline([load, ("SCRIPT", "FLUSH"), ("EVAL", text, "0"), load])
+        self.assertFalse(self.cluster.json("get", key).get("ttl_ms"))
 
     def test_a_full_database_answers_oom(self) -> None:
         self.node("SET", "large", "v" * 300_000)

@@ -73,7 +73,7 @@ bool Connection::next_joins(const OpenBatch& batch) const {
   }
   if (command.control == Control::kMulti || command.is_independent) return true;
   if (command.sets_state) return false;
-  if (queued_) return true;
+  if (queued_ || loaded_scripts_.skips(entry, context_.port->scripts)) return true;
   if (!is_job(command) || command.timeout_at != 0 || (has_turn() && !command.writes) ||
       !batch.has_room(1, entry.size(), command.writes))
     return false;

@@ -144,7 +144,10 @@ void Connection::advance() {
     has_progress = read();
     has_progress |= begin();
   }
-  if (entries_.empty()) work_ = {};
+  if (entries_.empty()) {
+    work_ = {};
+    loaded_scripts_.clear();
+  }
   if (!is_leaving_ || has_ended_ || !entries_.empty()) return;
   has_ended_ = true;
   transport_.finish(drops_input_);
@@ -291,7 +294,13 @@ void Connection::start(const CountedPtr<Entry>& entry) {
   if (command->control != Control::kNone) return control(entry);
   if (queued_) return queue(*entry);
   if (command->run_locally) return entry->reply(command->run_locally(entry->args(), client_));
-  if (!is_job(*command)) return run_in_scope(context_, entry);
+  if (!is_job(*command)) {
+    // next_joins() lets no other such command into a batch.
+    if (batch_ != nullptr || loaded_scripts_.skips(*entry, context_.port->scripts))
+      return entry->reply(LoadedScripts::reply_to(*entry));
+    loaded_scripts_.on_start(*entry, context_.port->scripts);
+    return run_in_scope(context_, entry);
+  }
   if (command->timeout_at != 0) return run_blocking(context_, entry, caller_);
   if (batch_ == nullptr && is_read(*entry) && !entry->has_turn && !are_reads_interrupted())
     return start_reads(entry);
@@ -406,7 +415,7 @@ void Connection::on_response(Entry& entry, node::Response&& response) {
           node::is_late_refusal(code, cluster.timeout(), entry.until - cluster.host.clock->now());
       if (is_too_old || (may_retry(code) != Retry::kNever && !is_late))
         return retry(entry, has_queued && entry.command->writes ? response.age : Timestamp());
-    } else if (entry.is_doubtful) {
+    } else if (entry.is_doubtful && !response.replayed) {
       response.error.code = ErrorCode::kUnknown;
     }
   }
@@ -437,6 +446,7 @@ void Connection::on_replies(Entry& entry, std::span<const Reply> replies) {
   if (entry.grants && !replies.empty() && replies[0].kind == Reply::Kind::kError &&
       replies[0].text.starts_with("NOPERM") && caller_)
     caller_->note("denied", printable(replies[0].text));
+  if (!replies.empty()) loaded_scripts_.on_reply(replies[0]);
   if (entry.state_command && !replies.empty()) on_state_reply(entry, replies[0]);
   --running_;
   if (&entry == entries_[first_].get()) {

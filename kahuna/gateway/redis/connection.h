@@ -23,6 +23,7 @@
 #include "kahuna/gateway/redis/execution/context.h"
 #include "kahuna/gateway/redis/execution/pipeline.h"
 #include "kahuna/gateway/redis/execution/tasks.h"
+#include "kahuna/gateway/redis/loaded_scripts.h"
 #include "kahuna/gateway/redis/protocol/reader.h"
 #include "kahuna/node/auth/caller.h"
 #include "net/codec/http/protocol.h"
@@ -163,7 +164,8 @@ class Connection final : public http::Protocol, private Sender, private Subscrib
   OpenBatch* batch_ = nullptr;  // during add_to_batch()
   BatchDelay batch_delay_;
   Timer batch_timer_{*context_.cluster.host.clock};
-  Duration work_;  // since the connection was last idle
+  Duration work_;                 // since the connection was last idle
+  LoadedScripts loaded_scripts_;  // likewise
   bool is_yielding_ = false;
   size_t round_reads_max_ = kWaitingMax;
   bool was_round_partial_ = false;  // the last round left reads for the next

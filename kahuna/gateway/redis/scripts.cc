@@ -84,7 +84,8 @@ Result<> store_script(Scope& scope, const lua::Script& script, bool is_loaded) {
     return fail(
         response.error.code == ErrorCode::kUnknown ? ErrorCode::kUnavailable : response.error.code,
         response.error.text);
-  context.port->scripts.add(sha, std::string(script.text));
+  // LoadedScripts knows an entry by its address, so a present one stays.
+  if (!context.port->scripts.find(sha)) context.port->scripts.add(sha, std::string(script.text));
   return {};
 }
 

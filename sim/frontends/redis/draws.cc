@@ -161,7 +161,7 @@ class Drawer {
     const Script& script = scripts()[random_.below(scripts().size())];
     Command command{"EVAL", script.text};
     if (!is_queued && random_.chance(1, 4)) {
-      commands.push_back({"SCRIPT", "LOAD", script.text});
+      commands.insert(commands.end(), random_.between(1, 3), {"SCRIPT", "LOAD", script.text});
       command = {"EVALSHA", sha_of(script.text)};
     }
     for (std::string& word : fill(script.arguments)) command.push_back(std::move(word));
