@@ -260,6 +260,12 @@ TEST_F(AdmissionTest, ARenewalOvertakesItsConnectionAndAReleaseWaitsForALock) {
   EXPECT_TRUE(send(greedy, {.type = Type::kRenewal, .work_us = 10}));
 }
 
+TEST(Demand, TheRevocationOfALeaseIsUrgent) {
+  using enum partition::RequestKind;
+  EXPECT_TRUE(is_urgent({.command = {.kind = partition::kind_of(LeaseRevoke)}}));
+  EXPECT_FALSE(is_urgent({.command = {.kind = partition::kind_of(LeaseGrant)}}));
+}
+
 TEST(Demand, RenewalsAndReleasesOfATransactionsLocksAreUrgent) {
   const auto type_of = [](bool releases, bool renews) {
     Request request;

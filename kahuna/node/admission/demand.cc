@@ -47,6 +47,7 @@ std::optional<Demand> by_kind(const Request& request, size_t partitions, size_t 
     case RequestKind::LeaseRenew:
     case RequestKind::LockRenew:
       return demand(is_small ? Type::kRenewal : Type::kWrite, kWriteMicros, bytes);
+    case RequestKind::LeaseRevoke:
     case RequestKind::Unlock:
     case RequestKind::TxnUnlock:
       return demand(is_small ? Type::kRelease : Type::kCompound, kWriteMicros, bytes);
