@@ -250,7 +250,7 @@ void Sockets::connect(const Address& address, Duration timeout,
   Lookup& lookup = at->second;
   if (lookup.found && turn_.now() - lookup.at > kNameKept) lookup.found.reset(), begins = true;
   if (lookup.found) {
-    turn_.post([connector, found = std::move(*lookup.found)]() mutable {
+    turn_.post([connector, found = in_turn(name, std::move(*lookup.found))]() mutable {
       connector->try_all(std::move(found));
     });
     lookups_.erase(at);
@@ -275,7 +275,20 @@ void Sockets::resolved(const std::pair<std::string, uint16_t>& name,
   }
   const auto waiting = std::move(lookup.waiting);
   lookups_.erase(name);
-  for (const auto& connector : waiting) connector->try_all(found);
+  for (const auto& connector : waiting) connector->try_all(in_turn(name, found));
+}
+
+// A frozen node still accepts connections. So each connection to a name begins with another of its
+// addresses. The first one keeps the resolver's order.
+Result<std::vector<SocketAddress>> Sockets::in_turn(const Name& name,
+                                                    Result<std::vector<SocketAddress>> found) {
+  if (!found || found->size() < 2) return found;
+  const size_t turn = turns_[name]++;
+  if (turn == 0) return found;
+  // A name server may rotate its answer too.
+  std::ranges::sort(*found, {}, [](const SocketAddress& each) { return to_string(to_address(each)); });
+  std::ranges::rotate(*found, found->begin() + static_cast<ptrdiff_t>(turn % found->size()));
+  return found;
 }
 
 }  // namespace kahuna::net

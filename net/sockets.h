@@ -60,12 +60,17 @@ class Sockets final : public Network {
   void resolved(const std::pair<std::string, uint16_t>& name,
                 Result<std::vector<SocketAddress>> found);
 
+  Result<std::vector<SocketAddress>> in_turn(const std::pair<std::string, uint16_t>& name,
+                                             Result<std::vector<SocketAddress>> found);
+
   Poller& poller_;
   Turn& turn_;
   Offload& names_;
   const Resolve resolve_;
+  using Name = std::pair<std::string, uint16_t>;
   struct Lookup;
-  std::map<std::pair<std::string, uint16_t>, Lookup> lookups_;
+  std::map<Name, Lookup> lookups_;
+  std::map<Name, size_t> turns_;  // connections so far, of the names with several addresses
 };
 
 }  // namespace kahuna::net

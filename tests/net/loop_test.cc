@@ -455,6 +455,26 @@ TEST_P(LoopTest, ASilentAddressOfANameDoesNotHoldUpTheNext) {
   close(silent);
 }
 
+// A frozen node accepts connections too, so the first address must not get all of them.
+TEST_P(LoopTest, ConnectionsToANameTakeItsAddressesInTurn) {
+  std::vector<SocketAddress> addresses;
+  LoopOptions options;
+  options.resolve = [&](const Address&) { return addresses; };
+  auto loop = make(std::move(options));
+  std::vector<std::unique_ptr<Listener>> listeners;
+  std::vector<int> accepted(3);
+  for (int& count : accepted) {
+    const auto on_accept = [&count](std::unique_ptr<Stream>) { ++count; };
+    listeners.push_back(loop->host().network->listen({"127.0.0.1", 0}, on_accept).value());
+    addresses.push_back(resolve_literal(listeners.back()->address()).value().front());
+  }
+  for (int i = 0; i < 4; ++i)
+    loop->host().network->connect({"three.example", 1}, Duration::seconds(60),
+                                  [](Result<std::unique_ptr<Stream>>) {});
+  while (accepted[0] + accepted[1] + accepted[2] < 4) loop->turn(Duration::millis(10));
+  EXPECT_EQ(std::ranges::count(accepted, 0), 0);
+}
+
 // A resolver that does not answer is asked once, and neither disk nor engine waits for it. Its
 // answer serves the next.
 TEST_P(LoopTest, ASlowResolverHoldsUpNobodyElse) {
