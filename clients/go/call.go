@@ -28,6 +28,11 @@ const attemptTimeout = 2 * time.Second
 // With less time left, a write could get its turn too late to learn its outcome.
 const queueAgainMin = time.Second
 
+// Replies are stored for 15 seconds. So an id with such a watermark outlasts the default timeout.
+const watermarkAgeMax = 5 * time.Second
+
+var clockStart = time.Now()
+
 type response interface {
 	proto.Message
 	GetWatermark() int64
@@ -40,6 +45,7 @@ type operation struct {
 	request  proto.Message
 	idField  protoreflect.FieldDescriptor // nil: the call only reads, or has its id already
 	wait     time.Duration                // for which the server may keep the request
+	hasID    bool                         // idField is set
 	inDoubt  bool                         // an attempt may have been executed
 	reason   Reason                       // of the last attempt
 	age      string                       // its place in a queue
@@ -63,7 +69,6 @@ func callAndWait[T any, P interface {
 }](ctx context.Context, c *Client, method string, request proto.Message, wait time.Duration) (P, error) {
 	o := operation{client: c, method: method, request: request, wait: wait}
 	o.idField = request.ProtoReflect().Descriptor().Fields().ByName("request_id")
-	o.renewID()
 	reply := P(new(T))
 	c.openCalls.Add(1)
 	defer c.openCalls.Add(-1)
@@ -180,6 +185,9 @@ func (o *operation) attempt(call context.Context, reply response, timeout time.D
 			return o.onOldNode(link)
 		}
 	}
+	if err == nil && o.idField != nil && !o.hasID {
+		err = o.takeID(ctx, link, grpc.Trailer(&trailer))
+	}
 	if err == nil {
 		err = link.conn.Invoke(c.cluster.named(ctx), o.method, o.request, reply, grpc.Trailer(&trailer), grpc.Peer(&reached))
 	}
@@ -203,12 +211,13 @@ func (o *operation) attempt(call context.Context, reply response, timeout time.D
 	if watermark, wrong := strconv.ParseInt(first(trailer, "kahuna-watermark"), 10, 64); wrong == nil && o.reason != ReasonOtherCluster {
 		c.observe(watermark)
 	}
-	if o.reason == reasonStoreLost { // nothing is left of an earlier attempt
+	// Every attempt gets a stored refusal, and a lost store leaves nothing of an earlier one.
+	if first(trailer, "kahuna-stored") != "" || o.reason == reasonStoreLost {
 		o.inDoubt = false
 	}
 	switch outcome := first(trailer, "kahuna-outcome"); {
 	case outcome == "id-too-old" && !o.inDoubt && o.idField != nil:
-		o.renewID()
+		o.hasID = false
 		return false, err
 	case outcome == "result-lost":
 		return true, ErrResultLost
@@ -270,11 +279,26 @@ func (o *operation) replaced() error {
 	return ErrWrongCluster
 }
 
-func (o *operation) renewID() {
-	if o.idField != nil {
-		id := strconv.FormatInt(o.client.watermark.Load(), 10) + ":" + crand.Text()
-		o.request.ProtoReflect().Set(o.idField, protoreflect.ValueOfString(id))
+// takeID first asks for a new watermark if the client has been idle. An id with an old one could be
+// too old for a retry. The error means that another node must be tried.
+func (o *operation) takeID(ctx context.Context, l *link, trailer grpc.CallOption) error {
+	c := o.client
+	if observed := c.observedAt.Load(); observed == 0 || time.Since(clockStart)-time.Duration(observed) > watermarkAgeMax {
+		var reply pb.EmptyResponse
+		err := l.callAside(c.cluster.named(ctx), pb.Transactions_Renew_FullMethodName, &pb.RenewLocksRequest{}, &reply, trailer)
+		if err == nil {
+			l.answers.Add(1)
+			if c.cluster.id.Load() != nil {
+				c.observe(reply.GetWatermark())
+			}
+		} else if refusal(err) == nil { // the call itself meets a refusal
+			return err
+		}
 	}
+	id := strconv.FormatInt(c.watermark.Load(), 10) + ":" + crand.Text()
+	o.request.ProtoReflect().Set(o.idField, protoreflect.ValueOfString(id))
+	o.hasID = true
+	return nil
 }
 
 // bound gives the client's timeout to a context without a deadline.
@@ -293,6 +317,7 @@ func (c *Client) signed(ctx context.Context) context.Context {
 }
 
 func (c *Client) observe(watermark int64) {
+	defer c.observedAt.Store(int64(time.Since(clockStart)))
 	for seen := c.watermark.Load(); seen < watermark && !c.watermark.CompareAndSwap(seen, watermark); {
 		seen = c.watermark.Load()
 	}

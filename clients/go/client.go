@@ -49,6 +49,7 @@ type Client struct {
 	pool          *pool // it must not refer to the client, which could then never be collected
 	cluster       clusterPin
 	watermark     atomic.Int64
+	observedAt    atomic.Int64 // of the watermark, as the time since clockStart; 0: never
 	openCalls     atomic.Int64
 	authorization string
 	timeout       time.Duration

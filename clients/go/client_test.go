@@ -72,6 +72,33 @@ func TestAWriteWhoseAnswerIsLostHappensOnce(t *testing.T) {
 	}
 }
 
+func TestAStoredRefusalSettlesALostAnswer(t *testing.T) {
+	var ids []string
+	db := connect(t, kahuna.Config{DialOptions: []grpc.DialOption{grpc.WithUnaryInterceptor(
+		func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+			write, isWrite := request.(interface{ GetRequestId() string })
+			if isWrite {
+				ids = append(ids, write.GetRequestId())
+			}
+			err := invoke(ctx, method, request, reply, conn, options...)
+			if !isWrite || len(ids) > 1 {
+				return err
+			}
+			for _, option := range options {
+				if trailer, ok := option.(grpc.TrailerCallOption); ok {
+					*trailer.TrailerAddr = nil
+				}
+			}
+			return status.Error(codes.Unavailable, "the connection broke")
+		})}})
+	must(connect(t, kahuna.Config{}).Put(t.Context(), "refused", []byte("no number")))
+	expect(t, errorOf(db.Add(t.Context(), "refused", 1)), kahuna.ErrInvalid)
+	// A new client has no watermark yet, so it asks for one before its first write.
+	if len(ids) < 2 || ids[0] != ids[1] || strings.HasPrefix(ids[0], "0:") {
+		t.Fatal(ids)
+	}
+}
+
 func TestErrorsSayWhetherAWriteMayHaveHappened(t *testing.T) {
 	config := losing(func() bool { return true })
 	config.Timeout = time.Second

@@ -38,8 +38,8 @@ type link struct {
 }
 
 // callAside makes a call as a stream, so the program's unary interceptors do not see it.
-func (l *link) callAside(ctx context.Context, method string, request, reply any) error {
-	stream, err := l.conn.NewStream(ctx, &grpc.StreamDesc{}, method)
+func (l *link) callAside(ctx context.Context, method string, request, reply any, options ...grpc.CallOption) error {
+	stream, err := l.conn.NewStream(ctx, &grpc.StreamDesc{}, method, options...)
 	if err != nil {
 		return err
 	}

@@ -47,7 +47,8 @@ type pool struct {
 // dial returns a link that connects at its first call.
 func (p *pool) dial(endpoint int, forWaits bool) (*link, error) {
 	check := &nodeCheck{running: make(chan struct{}, 1)}
-	options := append(slices.Clip(p.options), grpc.WithStatsHandler(check), grpc.WithPerRPCCredentials(check))
+	options := slices.Concat(dialerFor(p.endpoints[endpoint].address), p.options,
+		[]grpc.DialOption{grpc.WithStatsHandler(check), grpc.WithPerRPCCredentials(check)})
 	conn, err := grpc.NewClient("passthrough:///"+p.endpoints[endpoint].address, options...)
 	l := &link{conn: conn, check: check, endpoint: endpoint, forWaits: forWaits, opened: time.Now()}
 	l.inUse, l.end = context.WithCancel(context.Background())

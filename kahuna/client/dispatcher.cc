@@ -26,6 +26,8 @@ constexpr size_t kErrorTextBytesMax = 512;
 constexpr size_t kKeptStringBytes = 4096;
 // With less time left, a write could get its turn too late to learn its outcome.
 constexpr Duration kQueueAgainMin = Duration::seconds(1);
+// Partitions store replies for 15 seconds. So an id with such a watermark outlasts the default timeout.
+constexpr Duration kWatermarkAgeMax = Duration::seconds(5);
 constexpr Duration kTimerGrain = Duration::millis(1);
 
 uint64_t request_id(const Operation& operation) {
@@ -387,6 +389,7 @@ void Dispatcher::stay_in_touch() {
 }
 
 void Dispatcher::advance(uint64_t watermark) {
+  watermark_at_ = host_.clock->now();
   watermark_ = std::max(watermark_, Watermark(watermark));
 }
 
@@ -417,6 +420,12 @@ void Dispatcher::transmit(Operation& operation, Session& session) {
   }
   const Time now = host_.clock->now();
   if (operation.writes() && !operation.birth) {
+    if (now - watermark_at_ > kWatermarkAgeMax) {
+      SOMETIMES(idle_client_asks_for_a_watermark);
+      session.ask_for_watermark();
+      operation.state = Operation::State::kQueued;
+      return arm(operation, now + kRecheck);
+    }
     operation.birth = watermark_;
     operation.sequence = ++last_sequence_;
   }
@@ -518,6 +527,13 @@ void Dispatcher::on_members(Session&, const wire::Hello& hello) {
   stay_in_touch();
 }
 
+void Dispatcher::on_pong(Session& session, Watermark watermark) {
+  advance(watermark.value());
+  for (const auto& operation : operations_)
+    if (operation->state == Operation::State::kQueued && operation->node == session.index())
+      transmit(*operation, session);
+}
+
 void Dispatcher::on_session_lost(Session& session, Session::State was, const Error& reason) {
   if (was == Session::State::kReady) SOMETIMES(client_connection_lost);
   // The operations that waited for it may have ended before: the next ones begin elsewhere.
@@ -608,7 +624,7 @@ void Dispatcher::attempt_failed(Operation& operation, const wire::Response& resp
   const Next next = judge(operation, code);
   if (next == Next::kFinish || operation.asks_a_node()) {
     const bool known = response.error() <= static_cast<uint8_t>(ErrorCode::kDenied);
-    // A replayed refusal is the stored outcome of the earlier attempt.
+    // Only the refusal that is stored under the id speaks for the other attempts too.
     Error error = operation.maybe_executed && !response.replayed()
                       ? Error(ErrorCode::kUnknown, reason,
                               text + "; it may have happened: read before writing again")
@@ -696,18 +712,11 @@ std::optional<Error> Dispatcher::on_due(Operation& operation) {
     arm(operation, std::min(now + interval, operation.sent_at + operation.patience));
     return std::nullopt;
   }
-  const Error reason(ErrorCode::kTimeout, "no answer within the attempt's time");
-  if (session.ready() && session.heard() <= operation.sent_at) {
-    SOMETIMES(client_silent_session_dropped);
-    session.drop();
-    scatter(session, reason);
-    return std::nullopt;
-  }
   SOMETIMES(client_attempt_timed_out);
   lengthen_attempts(operation, now);
   if (operation.writes()) operation.maybe_executed = true;
   operation.last_error =
-      Error(ErrorCode::kUnavailable, to_string(session.address()) + ": " + reason.text);
+      Error(ErrorCode::kUnavailable, to_string(session.address()) + ": no answer within the attempt's time");
   routes_.forget(operation.position);
   elsewhere(operation);
   return std::nullopt;

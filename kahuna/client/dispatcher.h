@@ -58,6 +58,7 @@ class Dispatcher final : public Client, public Session::Owner {
   void on_session_ready(Session& session, const wire::Hello& hello) override;
   void on_members(Session& session, const wire::Hello& hello) override;
   void on_response(Session& session, const wire::Response& response) override;
+  void on_pong(Session& session, Watermark watermark) override;
   void on_session_lost(Session& session, Session::State was, const Error& reason) override;
   bool is_awaited(const Session& session) const override;
   void on_session_silent() override;
@@ -134,6 +135,7 @@ class Dispatcher final : public Client, public Session::Owner {
   uint64_t last_sequence_ = 0;
   uint64_t last_generation_ = 0;
   Watermark watermark_;
+  Time watermark_at_;  // when a node has last named one
   Timestamp heard_;  // the highest version seen
   const std::shared_ptr<ClusterId> cluster_ =
       options_.cluster ? options_.cluster : std::make_shared<ClusterId>();

@@ -127,7 +127,8 @@ const Session* Dispatcher::incompatible_node(const Operation& operation) const {
 
 bool Dispatcher::is_awaited(const Session& session) const {
   return active_ > 0 && std::ranges::any_of(operations_, [&](const auto& operation) {
-           return operation->state == Operation::State::kSent && operation->node == session.index();
+           return operation->state != Operation::State::kPaused &&
+                  operation->node == session.index();
          });
 }
 

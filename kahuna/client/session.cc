@@ -44,8 +44,9 @@ Session::~Session() {
 
 void Session::enter(State state) {
   state_ = state;
+  awaits_watermark_ = false;
   silence_.reset(connect_time_);
-  since_ = heard_ = host_.clock->now();
+  since_ = host_.clock->now();
 }
 
 void Session::open() {
@@ -136,15 +137,27 @@ Result<> Session::send(ByteView request) {
   return sent;
 }
 
+void Session::ask_for_watermark() {
+  CHECK_EQ(state_, State::kReady);
+  if (!awaits_watermark_)
+    awaits_watermark_ = connection_->send(codec::FrameKind::kPing, {}).has_value();
+  liveness_.on_use();
+  silence_.on_request();
+}
+
 void Session::on_frame(codec::FrameConnection&, codec::FrameKind kind, ByteView payload) {
-  heard_ = host_.clock->now();
   liveness_.on_heard();
   kind == codec::FrameKind::kPong ? silence_.on_pong() : silence_.on_heard();
   if (state_ == State::kGreeting && kind == codec::FrameKind::kHello) return on_hello(payload);
   if (state_ == State::kReady && kind == codec::FrameKind::kResponse) {
     return on_response_frame(payload);
   }
-  if (state_ == State::kReady && kind == codec::FrameKind::kPong) return;
+  if (state_ == State::kReady && kind == codec::FrameKind::kPong) {
+    awaits_watermark_ = false;
+    const bool has_watermark = payload.size() >= sizeof(uint64_t);
+    return owner_.on_pong(
+        *this, Watermark(has_watermark ? flatbuffers::ReadScalar<uint64_t>(payload.data()) : 0));
+  }
   if (state_ == State::kReady && kind == codec::FrameKind::kHello) {
     const wire::Hello* hello = verified_hello(payload);
     return hello ? owner_.on_members(*this, *hello) : void();

@@ -36,9 +36,11 @@ class Session final : public codec::FrameConnection::Owner {
     virtual void on_members(Session& session, const wire::Hello& hello) = 0;
     // A verified response; valid during the call. May destroy the session, last thing it does.
     virtual void on_response(Session& session, const wire::Response& response) = 0;
+    // `watermark`: the node's; 0 if its release sends none.
+    virtual void on_pong(Session& session, Watermark watermark) = 0;
     // Was connecting, greeting or ready (`was`); is idle now.
     virtual void on_session_lost(Session& session, State was, const Error& reason) = 0;
-    // Whether a request that was sent on it has no response yet.
+    // Whether a request waits for a response or a watermark from it.
     virtual bool is_awaited(const Session& session) const = 0;
     virtual void on_session_silent() = 0;
     virtual ClusterId expected_cluster() const = 0;  // 0: any
@@ -56,6 +58,8 @@ class Session final : public codec::FrameConnection::Owner {
   // As FrameConnection::send; CHECKs that it is ready.
   Result<> send(ByteView request);
 
+  // Owner::on_pong follows. It sends nothing while an earlier call has no answer. CHECKs that it is ready.
+  void ask_for_watermark();
   // Something is awaited of it still.
   void await() { liveness_.on_use(); }
 
@@ -74,9 +78,8 @@ class Session final : public codec::FrameConnection::Owner {
   Time opened_at() const { return opened_at_; }
   size_t index() const { return index_; }
   const Address& address() const { return address_; }
-  // When the present state was entered, and when the peer was last heard of in it.
+  // When the present state was entered.
   Time since() const { return since_; }
-  Time heard() const { return heard_; }
   Time retry_at() const { return retry_at_; }
   bool resting(Time now) const { return state_ == State::kIdle && now < retry_at_; }
 
@@ -104,6 +107,7 @@ class Session final : public codec::FrameConnection::Owner {
 
   State state_ = State::kIdle;
   bool has_cluster_ = false;  // by the last handshake
+  bool awaits_watermark_ = false;
   std::unique_ptr<codec::FrameConnection> connection_;
   codec::Liveness liveness_;  // while ready
   codec::Silence silence_;    // likewise
@@ -111,7 +115,7 @@ class Session final : public codec::FrameConnection::Owner {
   TimerId greeting_timer_ = 0;
   uint32_t failures_ = 0;  // in a row, since it was last ready
   uint32_t late_handshakes_ = 0;  // likewise; each doubles the time for the next one with TLS
-  Time opened_at_, since_, heard_, retry_at_;
+  Time opened_at_, since_, retry_at_;
   Duration connect_time_;           // the first estimate of a round trip
   std::shared_ptr<Session*> self_;  // cleared by the destructor; for completions that outlive us
 };

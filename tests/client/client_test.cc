@@ -389,6 +389,45 @@ TEST_F(ClientTest, OnlyAReplayedRefusalSettlesAnUnknownAttempt) {
   }
 }
 
+TEST_F(ClientTest, AnIdleClientTakesANewWatermarkForItsNextWrite) {
+  start_on_one();
+  set("first");
+  world_.advance(1_s);
+  node(1).watermark = 9'000;
+  set("soon");
+  world_.advance(20_s);
+  auto done = set("late");
+  world_.settle();
+  ASSERT_TRUE(done->has_value() && (**done).has_value());
+  ASSERT_EQ(node(1).asked.size(), 3u);
+  EXPECT_LT(node(1).asked[1].operation.birth, Watermark(9'000));
+  EXPECT_EQ(node(1).asked[2].operation.birth, Watermark(9'000));
+  EXPECT_EQ(world_.connects(at(1)), 1u);
+}
+
+TEST_F(ClientTest, AnIdleClientLeavesASilentNodeAsQuicklyAsABusyOne) {
+  start({at(1), at(2)});
+  get("warm-up");
+  world_.advance(20_s);
+  const size_t home = node(1).asked.empty() ? 2 : 1;
+  world_.fault(at(static_cast<uint16_t>(home))).mute = true;
+  auto done = set("k");
+  world_.advance(500_ms);
+  ASSERT_TRUE(done->has_value() && (**done).has_value());
+  EXPECT_EQ(node(3 - home).asked.size(), 1u);
+}
+
+TEST_F(ClientTest, AnAttemptThatTimesOutKeepsTheConnection) {
+  node(1).script = [](const Asked&) { return std::nullopt; };
+  Options options;
+  options.attempt_timeout = 20_ms;
+  start({at(1)}, options);
+  get("slow");
+  world_.advance(2_s);
+  EXPECT_GT(node(1).asked.size(), 2u);
+  EXPECT_EQ(world_.connects(at(1)), 1u);
+}
+
 TEST_F(ClientTest, TooOldAfterAnUnknownAttemptIsUnknown) {
   node(1).script = [this](const Asked&) {
     return asked() == 1 ? refuse(ErrorCode::kUnknown) : refuse(ErrorCode::kTooOld, 500);

@@ -54,7 +54,7 @@ void FakeNode::on_frame(codec::FrameConnection& connection, codec::FrameKind kin
                         ByteView payload) {
   if (kind == codec::FrameKind::kHello) return greet(connection, payload);
   if (kind == codec::FrameKind::kPing) {
-    (void)connection.send(codec::FrameKind::kPong, {});
+    (void)connection.send(codec::FrameKind::kPong, std::as_bytes(std::span(&watermark, 1)));
     return;
   }
   CHECK_EQ(kind, codec::FrameKind::kRequest);

@@ -20,6 +20,7 @@ import unittest
 import warnings
 from concurrent.futures import ThreadPoolExecutor
 from itertools import islice
+from typing import Any
 from unittest import mock
 
 import kahuna
@@ -768,8 +769,37 @@ class ClientTest(unittest.TestCase):
             with lossy.lock("once", ttl=60, wait=0) as lock:
                 lock.check()
             self.assertEqual(lossy.add("stale"), 1)
+            db.put("refused", "no number")
+            self.assertRaises(kahuna.InvalidRequest, lossy.add, "refused")
             self.assertRaises(kahuna.UnknownOutcome, lossy.add, "forgotten")
             self.assertEqual(db.get("forgotten").text, "1")
+
+    def test_idle_client_takes_a_new_watermark_for_its_write(self) -> None:
+        async def record(dispatcher: Dispatcher, request: Request, *rest: object, **options: object) -> Response:
+            calls.append((request, response := await real_call(dispatcher, request, *rest, **options)))
+            return response
+
+        real_call = Dispatcher.call
+        calls: list[tuple[Request, Response]] = []
+        with kahuna.Client(db.endpoint, timeout=60) as idle, kahuna.Client(db.endpoint, timeout=60) as busy:
+            idle.put("idle", "")
+            with mock.patch.object(Dispatcher, "call", record), mock.patch("kahuna._dispatcher.WATERMARK_S_MAX", 0):
+                for client in busy, busy, idle:
+                    client.put("idle", "")
+        self.assertGreaterEqual(calls[2][0].birth, calls[1][1].watermark)
+
+    def test_each_address_of_a_name_gets_connections(self) -> None:
+        def look_up(host: str, *rest: Any, **options: Any) -> Any:
+            if host != "store.test" or options.get("flags"):
+                return real_look_up(host, *rest, **options)
+            return [*real_look_up("127.0.0.2", port), *real_look_up("127.0.0.1", port)]
+
+        real_look_up, port = socket.getaddrinfo, int(db.endpoint.rpartition(":")[2])
+        # The first address accepts connections, and answers nothing.
+        with socket.create_server(("127.0.0.2", port)), mock.patch("socket.getaddrinfo", look_up):
+            with kahuna.Client(f"store.test:{port}", timeout=60) as named:
+                self.assertIsNone(named.get("by-name"))
+            self.assertIsNone(asyncio.run(kahuna.aio.Client(f"store.test:{port}", timeout=60).get("by-name")))
 
     def test_lost_answer_of_a_script_gives_its_result_or_an_error(self):
         pop = "let job = get popped\ndelete popped\nreturn job"

@@ -1,7 +1,8 @@
 """Stands between a client and a node, and loses the first answer to every write by closing the connection.
 
 The key of a write can ask for more: "mute" loses all answers, "forgotten" refuses the retry as too old, and "stale" refuses
-the first operation id as too old without passing it on. The first request for the lock "late" is passed on after its unlock.
+the first operation id as too old without passing it on. The key "refused" loses its first refusal too.
+The first request for the lock "late" is passed on after its unlock.
 """
 
 import contextlib
@@ -36,7 +37,7 @@ class Line(socketserver.BaseRequestHandler):
                 else:
                     node.sendall(make_frame(kind, payload))
                     answer = next(answers)
-                if request.client and not Response.decode(answer[1]).error:
+                if request.client and (request.key == b"refused" or not Response.decode(answer[1]).error):
                     if operation not in self.server.lost or request.key == b"mute":
                         return self.server.lost.add(operation)
                 self.request.sendall(make_frame(*answer))

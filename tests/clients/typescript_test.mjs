@@ -2,13 +2,16 @@
 import { deepEqual as same, fail, ok, rejects, throws } from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { randomBytes, randomInt } from 'node:crypto';
+import dns from 'node:dns';
 import { getEventListeners, once } from 'node:events';
 import { mkdtempSync, readdirSync, readFileSync as read } from 'node:fs';
+import { createServer } from 'node:net';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import * as kahuna from 'kahuna-client';
+import { Connection } from './node_modules/kahuna-client/dist/connection.js';
 import { Dispatcher } from './node_modules/kahuna-client/dist/dispatcher.js';
 import { Kind } from './node_modules/kahuna-client/dist/protocol.js';
 import { Claims } from './node_modules/kahuna-client/dist/schema.js';
@@ -588,8 +591,32 @@ await test('lost answers repeat no write', async () => {
   same([await lossy.sequence('once').next(), await db.sequence('once').next()], [1n, 2n]);
   await lossy.withLock('once', (lock) => lock.check(), { ttlMs: 60_000, waitMs: 0 });
   same(await lossy.add('stale'), 1n);
+  await db.put('refused', 'no number');
+  await rejects(lossy.add('refused'), kahuna.InvalidRequest);
   await rejects(lossy.add('forgotten'), kahuna.UnknownOutcome);
   same(await text('forgotten'), '1');
+});
+
+await test('an idle client takes a new watermark for its write', async (t) => {
+  const [idle, busy] = upTo(2).map(() => connect({ endpoints: db.endpoint }));
+  await idle.put('idle', '');
+  await busy.put('idle', '');
+  const { mock } = t.mock.method(Connection.prototype, 'call');
+  await busy.put('idle', '');
+  const { watermark } = await mock.calls.at(-1).result;
+  await sleep(5100);
+  await idle.put('idle', '');
+  ok(mock.calls.findLast((call) => call.arguments[0].client).arguments[0].birth >= watermark);
+});
+
+await test('each address of a name gets connections', async (t) => {
+  const port = Number(db.endpoint.split(':').at(-1));
+  const frozen = createServer((socket) => socket.unref()).listen(port, '127.0.0.2');
+  await once(frozen.unref(), 'listening');
+  const found = ['127.0.0.2', '127.0.0.1'].map((address) => ({ address, family: 4 }));
+  t.mock.method(dns, 'lookup', (_, __, done) => setImmediate(done, null, found));
+  same(await connect({ endpoints: `store.test:${port}` }).get('by-name'), await db.get('by-name'));
+  frozen.close();
 });
 
 await test('a lost answer of a script gives its result or an error', async () => {

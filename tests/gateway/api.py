@@ -26,7 +26,7 @@ class Failure(Exception):
     def __init__(self, body, headers):
         super().__init__(body)
         self.code, self.message, self.outcome = body["code"], body["message"], headers["kahuna-outcome"]
-        self.reason = body.get("reason")
+        self.reason, self.is_stored = body.get("reason"), headers["kahuna-stored"] == "true"
         assert self.reason == headers["kahuna-reason"]
 
 
@@ -206,6 +206,16 @@ class RequestIds(Case):
         failure = until("the reply is no longer recent", refusal)
         self.assertEqual((failure.code, failure.outcome), ("unknown", "id-too-old"))
         self.assertEqual(CLUSTER.run("get", "old/sum").stdout.strip(), "1")
+
+    def test_only_a_refusal_of_the_partition_is_stored(self) -> None:
+        def is_stored(method: str, **fields: object) -> bool:
+            with self.assertRaises(Failure) as raised:
+                call(method, request_id=request_id(), **fields)
+            return raised.exception.is_stored
+
+        put("stored/text", "no number")
+        self.assertTrue(is_stored("Keys/Add", key="stored/text"))
+        self.assertFalse(is_stored("Keys/Add", key="__kahuna:reserved"))
 
     def test_an_invented_watermark_stops_no_client(self):
         self.fails("invalid_argument", put, "invented", "", request_id=f"{2**62}:a", says="watermark")

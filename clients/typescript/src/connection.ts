@@ -64,6 +64,7 @@ export class Connection {
   private readonly reader = new FrameReader();
   private readonly handshakes: Waiters<Hello> = new Map();
   private readonly requests: Waiters<Response> = new Map();
+  private readonly pongs: Waiters<bigint> = new Map();
   private cancelTick?: () => void;
   private silentTicks = 0;
   /** The ticks that the last answer took after a ping. */
@@ -100,6 +101,13 @@ export class Connection {
     return this.wait(this.requests, request.id, timeoutMs, signal);
   }
 
+  /** The result is 0 if the node's release sends none. */
+  askForWatermark(timeoutMs: number, signal?: AbortSignal): Promise<bigint> {
+    this.socket.write(makeFrame(Frame.Ping, EMPTY));
+    this.scheduleTick();
+    return this.wait(this.pongs, Symbol(), timeoutMs, signal);
+  }
+
   /** A retry suggests that some node has failed, so it does not wait for silence. */
   pingEarly(): void {
     if (!this.hello || this.requests.size > 0 || this.silentTicks >= TICKS_TO_PING) return;
@@ -127,7 +135,8 @@ export class Connection {
   /** Fails the waiting calls. A handshake goes on. */
   release(reason: Error): void {
     this.closeSpares();
-    for (const settle of [...this.handshakes.values(), ...this.requests.values()]) settle(reason);
+    for (const waiters of [this.handshakes, this.requests, this.pongs])
+      for (const settle of [...waiters.values()]) settle(reason);
   }
 
   private wait<T>(
@@ -159,6 +168,9 @@ export class Connection {
     try {
       for (const [kind, payload] of this.reader.feed(chunk)) {
         if (kind === Frame.Hello) this.accept(Hello.decode(payload));
+        if (kind === Frame.Pong)
+          for (const settle of this.pongs.values())
+            settle(payload.length >= 8 ? payload.readBigUInt64LE() : 0n);
         if (kind !== Frame.Response) continue;
         const response = Response.decode(payload);
         this.requests.get(response.id)?.(response);
@@ -198,11 +210,13 @@ export class Connection {
 
   private tick(): void {
     this.cancelTick = undefined;
-    if (this.hello && this.requests.size === 0) {
+    if (this.hello && this.requests.size + this.pongs.size === 0) {
       if (this.isRetired) this.lose('the connection is not needed');
       return;
     }
     this.scheduleTick();
+    // A slow name server says nothing about the node.
+    if (this.socket.isLookingUp) this.silentTicks = Math.min(this.silentTicks, TICKS_TO_ANSWER);
     if (++this.silentTicks >= SILENT_TICKS_MAX) return this.lose('the node does not answer pings');
     if (this.hello && this.silentTicks === TICKS_TO_PING)
       this.socket.write(makeFrame(Frame.Ping, EMPTY));

@@ -38,6 +38,7 @@ import { Hello, Request, Response } from './schema';
 export const ATTEMPT_MS = 3000;
 const WAY_BACK_MS_MAX = 1000; // an answer gets an eighth of the attempt's time, up to this
 const REQUEUE_MS_MIN = 1000; // with less time, a request does not return to its queue
+const WATERMARK_MS_MAX = 5000; // replies are stored for 15 s, so a new id outlasts the default timeout
 const REPLACED_MS = 5000; // one endpoint may be wrong while our own nodes restart
 const PAUSE_MS_MIN = 2;
 const PAUSE_MS_MAX = 200;
@@ -145,6 +146,8 @@ export class Dispatcher {
   private sequence = 0n;
   private cluster = 0n;
   private watermark = 0n;
+  /** When a node has last named a watermark. */
+  private watermarkAt = -Infinity;
   private versionSeen = 0n;
   private readonly resources = new Set<Release>();
   /** Once it is set, only releases are sent. */
@@ -318,6 +321,7 @@ export class Dispatcher {
   ): Promise<Response> {
     const deadline = this.runtime.now() + timeoutMs;
     const connection = this.pool.get(endpoint);
+    const isNew = !connection.hello;
     if (isRetry) connection.pingEarly();
     const hello = await connection.waitForHandshake(timeoutMs, signal);
     this.cluster ||= hello.cluster;
@@ -327,9 +331,15 @@ export class Dispatcher {
       this.members = hello.members
         .map(({ address }) => address.toString())
         .filter((address) => !this.endpoints.includes(address));
+    this.observe(hello.watermark, 0n);
+    if (isNew) this.watermarkAt = this.runtime.now();
+    if (this.needsWatermark(request)) {
+      this.observe(await connection.askForWatermark(deadline - this.runtime.now(), signal), 0n);
+      this.watermarkAt = this.runtime.now();
+      if (connection.failure) throw connection.failure;
+    }
     if (!isRelease) this.checkOpen();
     if (signal?.aborted) throw new NoAnswer('aborted');
-    this.observe(hello.watermark, 0n);
     this.routes.onConnected(endpoint, hello.node);
     const left = Math.max(1, deadline - this.runtime.now());
     this.stamp(request, left);
@@ -341,12 +351,19 @@ export class Dispatcher {
       if (isCutOff && (isRetry || !namesLeader(response))) this.pool.onRefusal(connection);
       if (response.route) this.routes.learn(response.route);
       this.observe(response.watermark, response.at);
+      this.watermarkAt = this.runtime.now();
       for (const each of [response, ...response.items]) this.observe(each.stamp, each.version);
       return response;
     } catch (error) {
       request.again = !READS.has(request.kind);
       throw error;
     }
+  }
+
+  /** An id with an old watermark could be too old for a retry. */
+  private needsWatermark(request: PartialRequest): boolean {
+    const takesId = !READS.has(request.kind) && !request.client;
+    return takesId && this.runtime.now() - this.watermarkAt > WATERMARK_MS_MAX;
   }
 
   private stamp(request: PartialRequest, leftMs: number): void {

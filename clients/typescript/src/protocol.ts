@@ -19,6 +19,7 @@ export enum Frame {
   Request = 2,
   Response = 3,
   Ping = 5,
+  Pong = 6,
 }
 
 /** Requests, as in kahuna/partition/state/kinds.cc. */

@@ -27,8 +27,8 @@ export function checkRefusal(request: PartialRequest, refusal: Response): void {
   const cause = { reason: reasonNamed(refusal.reason) };
   // A newer code may mean anything.
   if (code === Code.Unknown || code > Code.Denied) request.again = !READS.has(request.kind);
-  // Nothing is left of an earlier attempt.
-  if (cause.reason === 'store-lost') request.again = false;
+  // Every attempt gets a stored refusal, and a lost store leaves nothing of an earlier one.
+  if (refusal.replayed || cause.reason === 'store-lost') request.again = false;
   if (code === Code.Invalid || code === Code.TooLarge) throw new InvalidRequest(text, cause);
   if (code === Code.Unauthenticated || code === Code.Denied) throw new AccessDenied(text, cause);
   if (!(code in Code) || (code === Code.TooOld && request.again))

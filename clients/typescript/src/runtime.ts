@@ -1,5 +1,6 @@
 // The interface through which the client gets its clock, sockets and random numbers.
 import * as crypto from 'node:crypto';
+import dns from 'node:dns';
 import * as net from 'node:net';
 import { hostname } from 'node:os';
 import * as tls from 'node:tls';
@@ -18,6 +19,8 @@ export interface Socket {
   destroy(): void;
   /** The garbage collection of its client destroys it. A simulated run must not depend on that. */
   readonly isCollectable?: boolean;
+  /** It still waits for the addresses of its host. */
+  readonly isLookingUp?: boolean;
 }
 
 export interface Runtime {
@@ -45,6 +48,14 @@ function checkServerIdentity(host: string, certificate: tls.PeerCertificate): Er
   });
 }
 
+/** A frozen node still accepts connections, so no address of a name may always come first. */
+const lookup: net.LookupFunction = (host, options, done) =>
+  dns.lookup(host, { ...options, all: true }, (error, found) => {
+    if (error) return done(error, []);
+    const first = crypto.randomInt(found.length);
+    done(null, [...found.slice(first), ...found.slice(0, first)]);
+  });
+
 export const NODE: Runtime = {
   now: () => performance.now(),
   randomBytes: crypto.randomBytes,
@@ -56,6 +67,7 @@ export const NODE: Runtime = {
   },
   connect(address, secureContext, events) {
     const servername = net.isIP(address.host) ? undefined : address.host;
+    const target = { ...address, lookup, autoSelectFamily: true };
     const onConnect = () => {
       socket.setNoDelay();
       events.onConnect();
@@ -63,20 +75,24 @@ export const NODE: Runtime = {
     const socket: net.Socket = secureContext
       ? tls.connect(
           {
-            ...address,
+            ...target,
             servername,
             secureContext: secureContext as tls.SecureContext,
             checkServerIdentity,
           },
           onConnect,
         )
-      : net.connect(address, onConnect);
+      : net.connect(target, onConnect);
     socket.on('data', events.onData);
     socket.on('error', (error: NodeJS.ErrnoException) =>
       events.onClose(new Error(error.message || error.code)),
     );
     socket.on('close', () => events.onClose());
-    return Object.assign(socket.unref(), { isCollectable: true });
+    const result = Object.assign(socket.unref(), {
+      isCollectable: true,
+      isLookingUp: servername !== undefined,
+    });
+    return result.once('lookup', () => (result.isLookingUp = false));
   },
 };
 

@@ -101,6 +101,13 @@ class Responder final : public node::Responder {
     // A client that does not even read the responses to its writes must not fill our memory.
     if (!connection_->send(codec::FrameKind::kResponse, bytes)) close_();
   }
+  // An idle client needs a new watermark before its next write.
+  void answer_ping() {
+    const uint64_t watermark =
+        flatbuffers::EndianScalar(shared_.service.view().watermark().value());
+    if (!connection_->send(codec::FrameKind::kPong, std::as_bytes(std::span(&watermark, 1))))
+      close_();
+  }
   Result<> admit_answer(size_t bytes) const override {
     if (!connection_) return {};
     if (connection_->unsent_bytes() >= shared_.service.frontend_options().answer_bytes_max)
@@ -247,6 +254,10 @@ class Session final : public node::NativeFrontend::Session {
   }
 
   Result<> on_frame(codec::FrameKind kind, ByteView payload) override {
+    if (kind == codec::FrameKind::kPing) {
+      responder_->answer_ping();
+      return {};
+    }
     const wire::Request* request =
         kind == codec::FrameKind::kRequest ? node::decode_request(payload) : nullptr;
     if (!request || (request->forwarded() && !forwards_))

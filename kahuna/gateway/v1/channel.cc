@@ -14,6 +14,7 @@ http::Headers headers_of(const Failure& failure, http::Headers headers) {
   headers.push_back({"kahuna-outcome", std::string(failure.outcome())});
   if (const std::string_view reason = name_of(failure.reason); !reason.empty())
     headers.push_back({"kahuna-reason", std::string(reason)});
+  if (failure.is_stored) headers.push_back({"kahuna-stored", "true"});
   if (failure.age) headers.push_back({"kahuna-age", std::to_string(failure.age.value())});
   return headers;
 }

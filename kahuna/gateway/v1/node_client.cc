@@ -103,6 +103,7 @@ void NodeClient::ask(client::Request request, Done<client::Reply> done) {
     if (is_alive.expired()) return;
     if (--open_requests_ == 0 && on_idle_) std::exchange(on_idle_, {})();
     if (response.error.reason == Reason::kQueueTimeout && response.age) settings.age = response.age;
+    has_stored_refusal_ = settings.operation && !response.ok() && response.replayed;
     if (Result<> shown = node::check_values(response); !shown && !settings.takes_stored_form)
       response = {.error = std::move(shown.error())};
     Result<client::Reply> reply = node::reply_of(std::move(response));

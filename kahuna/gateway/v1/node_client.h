@@ -61,6 +61,8 @@ class NodeClient final : public client::Client {
   // With a request id, each retry draws the same numbers.
   uint64_t draw() override;
   Watermark watermark() const override { return backend_.service.view().watermark(); }
+  // Whether the last response was a refusal that is stored under the request id.
+  bool has_stored_refusal() const { return has_stored_refusal_; }
   // Later writes are ordered after that timestamp.
   void observe(Timestamp time) { observed_ = std::max(observed_, time); }
   // Takes the latest request for a lock out of the lock's queue, and sends nothing more.
@@ -95,6 +97,7 @@ class NodeClient final : public client::Client {
   void complete_later(Done<client::Reply> done, Result<client::Reply> reply);
 
   Backend& backend_;
+  bool has_stored_refusal_ = false;
   Timestamp observed_;
   uint64_t draws_ = 0;
   size_t open_requests_ = 0;

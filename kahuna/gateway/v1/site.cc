@@ -152,6 +152,7 @@ Outcome run(Suspend s, Backend& backend, Arrival& arrival) {
             }};
   Outcome outcome = route.method.run(call);
   if (outcome) call.send();
+  if (!outcome) outcome.error().is_stored = client.has_stored_refusal();
   if (!outcome && outcome.error().reason == Reason::kQueueTimeout)
     outcome.error().age = client.settings.age;
   return outcome;

@@ -192,7 +192,7 @@ void Router::on_response(uint64_t number, Response&& response) {
   if (!response.ok() && !(is_misplaced && pending.request.regroups)) {
     const bool is_gone = is_misplaced && !service_.view().map()->find(pending.request.partition);
     pending.in_doubt |= may_have_run(code);
-    if (response.error.reason == Reason::kStoreLost) pending.in_doubt = false;
+    if (response.replayed || response.error.reason == Reason::kStoreLost) pending.in_doubt = false;
     move_deadline(pending, response);
     const Time again = host_.clock->now() + retry_pause(pending.pauses++, code, random_);
     // An operation that is too old and has never run may take a new start watermark.

@@ -88,6 +88,7 @@ Response response_of(partition::Reply&& reply) {
       break;
     case partition::Outcome::kUnfit:
       response.error = {ErrorCode::kInvalid, reason_or_of_text({}, reply.body), reply.body};
+      response.replayed = true;  // every other copy of the request gets this refusal too
       return response;
     case partition::Outcome::kWaits: response.answer = Answer::kWaits; break;
     case partition::Outcome::kBlocked: break;  // Service::on_refused

@@ -119,7 +119,10 @@ void Blocks::reserved(const std::string& name, Response&& response) {
   waiting.swap(block.waiting);
   const auto values = partition::read_values(response.body);
   if (!response.ok() || response.answer != Answer::kDone || !values) {
-    for (Waiting& each : waiting) each.done(Response(response));
+    // A stored reply belongs to the reservation's id. Each request needs one under its own.
+    const bool is_stored = response.ok() || response.replayed;
+    for (Waiting& each : waiting)
+      is_stored ? reserve_for(std::move(each)) : each.done(Response(response));
     return;
   }
   SOMETIMES(block_of_a_sequence_reserved);

@@ -125,6 +125,8 @@ void Arrivals::on_frame(codec::FrameConnection& connection, codec::FrameKind kin
 
 bool Arrivals::take(Session& session, codec::FrameKind kind, ByteView payload) {
   if (kind == codec::FrameKind::kPing) {
+    if (session.role == wire::Role::Client && session.client)
+      return session.client->on_frame(kind, payload).has_value();
     if (!session.connection->send(codec::FrameKind::kPong, {})) close_soon(session.connection->tag);
     return true;
   }

@@ -12,7 +12,7 @@ from contextlib import closing, suppress
 from random import Random, SystemRandom
 from typing import Any, cast
 
-from ._runtime import Signal, Socket, Waker, Work
+from ._runtime import Signal, Socket, Waker, Work, shuffled_hosts
 
 _TASKS: dict[asyncio.Task[Any], None] = {}  # the event loop holds only weak references
 
@@ -196,8 +196,23 @@ class EventLoop:
     async def connect(
         self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float
     ) -> Socket:
-        loop = asyncio.get_running_loop()
-        connecting = _start(loop.create_connection(_Socket, host, port, ssl=tls))
+        try:  # an address needs no thread of the loop's executor
+            found = socket.getaddrinfo(host, port, flags=socket.AI_NUMERICHOST)
+        except socket.gaierror:
+            found = await asyncio.get_running_loop().getaddrinfo(host, port)
+        *others, last = shuffled_hosts(found, self.random)
+        for address in others:
+            with suppress(OSError):
+                return await self._connect_to((address, port), host, tls, timeout)
+        return await self._connect_to((last, port), host, tls, timeout)
+
+    async def _connect_to(
+        self, address: tuple[str, int], host: str, tls: ssl.SSLContext | None, timeout: float
+    ) -> Socket:
+        loop, name = asyncio.get_running_loop(), host if tls else None
+        connecting = _start(
+            loop.create_connection(_Socket, *address, ssl=tls, server_hostname=name)
+        )
         try:
             if not (await asyncio.wait([connecting], timeout=timeout))[0]:
                 raise TimeoutError("no connection in time")

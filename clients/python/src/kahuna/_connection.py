@@ -96,7 +96,8 @@ class Connection:
         self.failure: Exception | None = None
         self.spares: list[Connection] = []  # they end with the silence, or with this connection
         self._runtime, self.mutex = runtime, threading.RLock()
-        self._callers: OrderedDict[object, _Caller] = OrderedDict()  # by the request's id
+        self._callers: OrderedDict[object, _Caller] = OrderedDict()
+        """By the request's id. The others wait for the handshake, or for a pong."""
         self._reader: _Caller | None = None
         self._received = bytearray()
         self._is_retired = False
@@ -137,6 +138,11 @@ class Connection:
         assert isinstance(response, Response)
         return response
 
+    async def ask_for_watermark(self, wait: Wait) -> int:
+        """Returns 0 if the node's release sends none."""
+        pong = await self._call(object(), make_frame(Frame.PING, b""), wait)
+        return pong.watermark
+
     async def ping_early(self) -> None:
         """A retry suggests that some node has failed, so it does not wait for silence."""
         with self.mutex:
@@ -149,10 +155,13 @@ class Connection:
         """Also notices that the node has closed an idle connection."""
         with self.mutex:
             if self.hello and not self._callers and not self.failure:
-                while data := self._socket.receive_now():
-                    self._note_input(data)
-                if data is None:
-                    self.close()
+                try:
+                    while data := self._socket.receive_now():
+                        self._take_input(data)
+                    if data is None:
+                        self.close()
+                except FAILURES as error:
+                    self.close(error)
             return not self.failure
 
     def retire(self) -> None:
@@ -267,23 +276,28 @@ class Connection:
         try:
             data = await _receive(self._socket, timeout)
             with self.mutex:
-                self._note_input(data)
-                while frame := take_frame(self._received):
-                    if frame[0] == Frame.RESPONSE:
-                        response = Response.decode(frame[1])
-                        if caller := self._callers.get(response.id):
-                            caller.end(response)
+                self._take_input(data)
         except TimeoutError:
             pass
         except FAILURES as error:
             self.close(error)
 
-    def _note_input(self, data: bytes) -> None:
+    def _take_input(self, data: bytes) -> None:
         self._received += data
         self._lag_ticks = max(0, min(self._silent_ticks - TICKS_TO_PING, LAG_TICKS_MAX))
         self._silent_ticks = self._sent_bytes = 0
         self._next_tick = self._runtime.now() + TICK_S
         self._close_spares()
+        while frame := take_frame(self._received):
+            if frame[0] == Frame.RESPONSE:
+                response = Response.decode(frame[1])
+                if caller := self._callers.get(response.id):
+                    caller.end(response)
+            elif frame[0] == Frame.PONG:
+                pong = Response(watermark=int.from_bytes(frame[1][:8], "little"))
+                for key, each in self._callers.items():
+                    if not isinstance(key, int):
+                        each.end(pong)
 
     def _close_spares(self) -> None:
         while self.spares:

@@ -46,6 +46,7 @@ ATTEMPT_S = 3.0
 WAY_BACK_S_MAX = 1.0  # an answer gets an eighth of the attempt's time, up to this
 REQUEUE_S_MIN = 1.0  # with less time, a request does not return to its queue
 REPLACED_S = 5.0  # one endpoint may be wrong while our own nodes restart
+WATERMARK_S_MAX = 5.0  # replies are stored for 15 s, so a new id outlasts the default timeout
 PAUSE_S_MIN, PAUSE_S_MAX = 0.002, 0.2
 REQUEST_BYTES_MAX = PAYLOAD_BYTES_MAX - 1024
 _NEVER_EPHEMERAL = {Kind.TIMESTAMP, Kind.HOLD, Kind.SCRIPT}
@@ -96,6 +97,7 @@ class Dispatcher:
         self._endpoints, self._tls, self._credentials = endpoints, tls, credentials
         self._closed = self._is_disconnected = False  # between the two, only releases are sent
         self._cluster = self._watermark = self._version = self._sequence = 0
+        self._watermark_at = runtime.now()  # when a node has last named one
         self._members: list[str] = []  # that are no endpoints
         self._watched_member: str | None = None  # it has served the last request of a watch
         self._replaced_since: float | None = None  # only another cluster has answered since then
@@ -303,6 +305,10 @@ class Dispatcher:
             connection = pool.get(endpoint, self._dial)
             if not connection.hello:
                 await connection.wait_for_handshake(wait)
+            elif self._needs_watermark(request):
+                watermark = await connection.ask_for_watermark(wait)
+                with self._mutex:
+                    self._observe(watermark)
             elif is_retry:
                 await connection.ping_early()
             response = await self._exchange(connection, request, wait)
@@ -313,6 +319,15 @@ class Dispatcher:
         finally:
             if self._pools.setdefault(scope, pool) is not pool or self._is_disconnected:
                 pool.close()
+
+    def _needs_watermark(self, request: Request) -> bool:
+        """An id with an old watermark could be too old for a retry."""
+        takes_id = request.kind not in READS and not request.client
+        return takes_id and self.runtime.now() - self._watermark_at > WATERMARK_S_MAX
+
+    def _observe(self, watermark: int) -> None:
+        """The calling thread holds the mutex."""
+        self._watermark, self._watermark_at = max(self._watermark, watermark), self.runtime.now()
 
     async def _exchange(self, connection: Connection, request: Request, wait: Wait) -> Response:
         with self._mutex:
@@ -339,7 +354,7 @@ class Dispatcher:
         with self._mutex:
             stamps = [item.stamp for item in response.items]
             versions = [response.version, response.at, *(item.version for item in response.items)]
-            self._watermark = max(self._watermark, response.watermark, response.stamp, *stamps)
+            self._observe(max(response.watermark, response.stamp, *stamps))
             # A listing of ephemeral keys names LATEST, which is no time.
             self._version = max(self._version, *(each for each in versions if each != LATEST), 0)
             if response.route:
@@ -369,7 +384,7 @@ class Dispatcher:
             if answer.members:
                 addresses = (to_text(each.address) for each in answer.members)
                 self._members = [each for each in addresses if each not in self._endpoints]
-            self._watermark = max(self._watermark, answer.watermark)
+            self._observe(answer.watermark)
             self._routes.on_connected(endpoint, answer.node)
 
     def _move_to(self, endpoint: str) -> None:

@@ -22,6 +22,7 @@ class Frame(IntEnum):
     REQUEST = 2
     RESPONSE = 3
     PING = 5
+    PONG = 6
 
 
 class Kind(IntEnum):

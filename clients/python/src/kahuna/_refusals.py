@@ -25,7 +25,8 @@ def check_refusal(request: Request, refusal: Response) -> None:
     code = refusal.error
     if code == Code.UNKNOWN or code > max(Code):  # a newer code may mean anything
         request.again = request.kind not in READS
-    if reason_of(refusal) == "store-lost":  # nothing is left of an earlier attempt
+    # Every attempt gets a stored refusal, and a lost store leaves nothing of an earlier one.
+    if refusal.replayed or reason_of(refusal) == "store-lost":
         request.again = False
     if code not in _TRANSIENT or (code == Code.TOO_OLD and request.again):
         text = to_text(refusal.text) or f"error {code}"

@@ -5,13 +5,23 @@ suspend. Those of _threads.py block instead, so a blocking call runs its corouti
 """
 
 import ssl
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterable
 from random import Random
 from typing import Any, Protocol
 
 # A function, since Python warns of a coroutine whose thread never runs.
 type Work = Callable[[], Coroutine[Any, Any, None]]
 MAIN_THREAD = object()  # the scope in which a signal handler can interrupt a call
+
+
+def shuffled_hosts(found: Iterable[tuple[Any, ...]], random: Random) -> list[str]:
+    """Takes the result of getaddrinfo().
+
+    A frozen node still accepts connections, so no address of a name may always come first.
+    """
+    hosts = list(dict.fromkeys(str(each[4][0]) for each in found))
+    random.shuffle(hosts)
+    return hosts
 
 
 class Signal(Protocol):
@@ -85,4 +95,5 @@ class Runtime(Protocol):
 
     async def connect(
         self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float
-    ) -> Socket: ...
+    ) -> Socket:
+        """`timeout` is for each address of the host, and excludes the lookup."""

@@ -14,7 +14,7 @@ from random import Random, SystemRandom
 from typing import Any, cast
 from weakref import WeakSet
 
-from ._runtime import MAIN_THREAD, Signal, Socket, Waker, Work
+from ._runtime import MAIN_THREAD, Signal, Socket, Waker, Work, shuffled_hosts
 
 _SOCKETS: WeakSet[_Socket] = WeakSet()
 _Selector = getattr(selectors, "PollSelector", selectors.SelectSelector)  # these take no descriptor
@@ -57,8 +57,8 @@ class _Waker:
 class _Socket:
     """OpenSSL allows one thread at a time, so calls hold a mutex and wait outside of it."""
 
-    def __init__(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float) -> None:
-        self._socket = socket.create_connection((host, port), timeout)
+    def __init__(self, connected: socket.socket, host: str, tls: ssl.SSLContext | None) -> None:
+        self._socket = connected
         _SOCKETS.add(self)
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if tls:
@@ -169,4 +169,11 @@ class Threads:
     async def connect(
         self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float
     ) -> Socket:
-        return _Socket(host, port, tls, timeout)
+        *others, last = shuffled_hosts(socket.getaddrinfo(host, port), self.random)
+        for address in others:
+            with suppress(OSError):
+                connected = socket.create_connection((address, port), timeout)
+                break
+        else:
+            connected = socket.create_connection((last, port), timeout)
+        return _Socket(connected, host, tls)

@@ -1,0 +1,40 @@
+package kahuna
+
+import (
+	"context"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/url"
+
+	"google.golang.org/grpc"
+)
+
+// dialerFor returns the option that connects to any address of a name. A frozen node still accepts
+// connections, so no address may always come first. gRPC's own dialer stays if there is a proxy.
+func dialerFor(endpoint string) []grpc.DialOption {
+	if proxy, err := http.ProxyFromEnvironment(&http.Request{URL: &url.URL{Scheme: "https", Host: endpoint}}); proxy != nil || err != nil {
+		return nil
+	}
+	return []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, endpoint string) (net.Conn, error) {
+		return dialAny(ctx, endpoint, net.DefaultResolver.LookupHost)
+	})}
+}
+
+func dialAny(ctx context.Context, endpoint string, lookUp func(context.Context, string) ([]string, error)) (conn net.Conn, err error) {
+	name, port, err := net.SplitHostPort(endpoint)
+	if err != nil {
+		return nil, err
+	}
+	var dialer net.Dialer
+	if name == "" { // this machine
+		return dialer.DialContext(ctx, "tcp", endpoint)
+	}
+	hosts, err := lookUp(ctx, name)
+	for _, number := range rand.Perm(len(hosts)) {
+		if conn, err = dialer.DialContext(ctx, "tcp", net.JoinHostPort(hosts[number], port)); err == nil {
+			break
+		}
+	}
+	return conn, err
+}
