@@ -317,10 +317,10 @@ func (c *Client) signed(ctx context.Context) context.Context {
 }
 
 func (c *Client) observe(watermark int64) {
-	defer c.observedAt.Store(int64(time.Since(clockStart)))
 	for seen := c.watermark.Load(); seen < watermark && !c.watermark.CompareAndSwap(seen, watermark); {
 		seen = c.watermark.Load()
 	}
+	c.observedAt.Store(int64(time.Since(clockStart)))
 }
 
 // pause waits up to 2 ms after the first failure, and up to 256 ms after many.
