@@ -284,8 +284,8 @@ func (o *operation) replaced() error {
 func (o *operation) takeID(ctx context.Context, l *link, trailer grpc.CallOption) error {
 	c := o.client
 	if observed := c.observedAt.Load(); observed == 0 || time.Since(clockStart)-time.Duration(observed) > watermarkAgeMax {
-		var reply pb.EmptyResponse
-		err := l.callAside(c.cluster.named(ctx), pb.Transactions_Renew_FullMethodName, &pb.RenewLocksRequest{}, &reply, trailer)
+		var reply pb.StatusResponse
+		err := l.callAside(c.cluster.named(ctx), pb.Cluster_Status_FullMethodName, &pb.StatusRequest{}, &reply, trailer)
 		if err == nil {
 			l.answers.Add(1)
 			if c.cluster.id.Load() != nil {
