@@ -189,6 +189,7 @@ func (o *operation) attempt(call context.Context, reply response, timeout time.D
 		err = o.takeID(ctx, link, grpc.Trailer(&trailer))
 	}
 	if err == nil {
+		trailer = nil // that of takeID says nothing about the write
 		err = link.conn.Invoke(c.cluster.named(ctx), o.method, o.request, reply, grpc.Trailer(&trailer), grpc.Peer(&reached))
 	}
 	o.reason = reasonIn(trailer)

@@ -112,6 +112,9 @@ func (c *Client) acquire(ctx context.Context, request *pb.AcquireRequest) (*Lock
 
 // withdraw releases a lock that may have been granted unseen. It waits up to a second, and goes on in the background.
 func (c *Client) withdraw(request *pb.AcquireRequest) {
+	if request.RequestId == "" { // it was never sent
+		return
+	}
 	done := make(chan struct{})
 	ctx := forRelease(context.Background())
 	c.resources.add()
