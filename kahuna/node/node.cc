@@ -61,7 +61,7 @@ Options fitted(Options options) {
 NodeImpl::~NodeImpl() {
   lifetime_.end();
   drain_timer_.cancel();
-  serving_.end_frontends();
+  assembly_.end_frontends();
   fibers_.cancel_all();
   listener_.reset();
 }
@@ -85,7 +85,7 @@ void NodeImpl::stop(Error reason) {
 }
 
 std::vector<std::pair<std::string_view, size_t>> NodeImpl::open_work() const {
-  Serving::OpenWork work = serving_.open_work();
+  LoopAssembly::OpenWork work = assembly_.open_work();
   other_loops_.add_open_work(work);
   work.emplace_back("watch requests", watches_.open_requests());
   return work;
@@ -109,7 +109,7 @@ void NodeImpl::shut_down(Callback<void()> done) {
 
 void NodeImpl::close_and_hand_over(Callback<void()> done) {
   listener_.reset();
-  serving_.close_frontends();
+  assembly_.close_frontends();
   other_loops_.close_frontends();
   SOMETIMES(node_shut_down_gracefully);
   if (!shards_.has_replicas()) return host_.scheduler->post(std::move(done));
@@ -130,7 +130,7 @@ void NodeImpl::drain() {
   auto one_is_idle = [idle, left = std::make_shared<int>(2)] {
     if (--*left == 0) idle();
   };
-  serving_.drain(one_is_idle);
+  assembly_.drain(one_is_idle);
   other_loops_.drain(one_is_idle);
 }
 

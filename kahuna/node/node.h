@@ -1,7 +1,7 @@
 // One node: recovers its directory, drives its replicas, talks to its peers, serves clients.
 //
 // Owned by main or by the simulator; lives on one host (the home loop) and is used from its thread.
-// When that host has other loops, partitions (shards.h) and connections (serving/README.md) are spread
+// When that host has other loops, partitions (shards.h) and connections (assembly/README.md) are spread
 // over all of them; identity, membership and the engine stay at home. Destroying it is a stop without
 // warning, safe at any moment: nothing acknowledged is lost.
 #pragma once

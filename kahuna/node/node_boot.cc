@@ -35,7 +35,7 @@ Result<> NodeImpl::boot(Suspend s) {
   peers_.listens_on(listener_->address());
   for (size_t place = 0; place < options_.fronts.size(); ++place) {
     ASSIGN_OR_RETURN(const Frontend* frontend,
-                     once_free(s, [&] { return serving_.open_frontend(place); }));
+                     once_free(s, [&] { return assembly_.open_frontend(place); }));
     other_loops_.open_frontend(place, *frontend);
   }
   RETURN_IF_ERROR(peers_.check_founders(s));

@@ -19,8 +19,8 @@
 #include "kahuna/node/operations/operations.h"
 #include "kahuna/node/peers/peers.h"
 #include "kahuna/node/scrub/scrubber.h"
-#include "kahuna/node/services/watches.h"
-#include "kahuna/node/serving/other_loops.h"
+#include "kahuna/node/handlers/watches.h"
+#include "kahuna/node/assembly/other_loops.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -44,7 +44,7 @@ class NodeImpl final : public Node,
         shards_(host_, shared_.high_water, events_, options_, observer),
         meta_(shards_, shared_.high_water, events_),
         map_(meta_),
-        serving_({.host = host_,
+        assembly_({.host = host_,
                   .fibers = fibers_,
                   .options = options_,
                   .connections = options_,
@@ -60,7 +60,7 @@ class NodeImpl final : public Node,
             host_, shards_.home(), meta_, [this] { return peers_.update_wall(); },
             [this] { return meta_.is_handing_over(); }),
         horizon_(host_, meta_, *this, options_.retention, options_.limits.revisions),
-        reconciler_(host_, peers_, map_, shards_, serving_.router, options_, [this] { on_map(); }),
+        reconciler_(host_, peers_, map_, shards_, assembly_.router, options_, [this] { on_map(); }),
         watches_(host_, service_, shards_, map_.map(), peers_, meta_, identity_),
         scrubber_(host_, *this, comparison_) {}
   ~NodeImpl() override;
@@ -107,7 +107,7 @@ class NodeImpl final : public Node,
 
   // --- Horizon::Hooks ---
   void request_timestamp(Time until) override {
-    serving_.timestamps.request([](Timestamp) {}, until);
+    assembly_.timestamps.request([](Timestamp) {}, until);
   }
   void set_horizon(Timestamp horizon) override { shards_.set_horizon(horizon); }
   void flush_meta() override {
@@ -195,9 +195,9 @@ class NodeImpl final : public Node,
   Shards shards_;
   LocalMeta meta_;
   PartitionMap map_;
-  Serving serving_;
-  Service& service_ = serving_.service;
-  Gate& gate_ = serving_.gate;
+  LoopAssembly assembly_;
+  Service& service_ = assembly_.service;
+  Gate& gate_ = assembly_.gate;
   Peers peers_;
   Oracle oracle_;
   Horizon horizon_;
@@ -213,14 +213,14 @@ class NodeImpl final : public Node,
                                 }};
   Scrubber scrubber_;
   const std::unique_ptr<Placing> placing_ = Placing::create(
-      {host_, options_, identity_, meta_, map_, shards_, service_, serving_.router, peers_});
-  Operations operations_{host_, options_, meta_, service_, serving_.router, *shared_.quotas,
+      {host_, options_, identity_, meta_, map_, shards_, service_, assembly_.router, peers_});
+  Operations operations_{host_, options_, meta_, service_, assembly_.router, *shared_.quotas,
                          *shared_.users, [this] { return disk_.scarce_room(); }};
   TlsRequirement tls_requirement_{host_, options_.security, meta_};
   MetaMirror mirror_{*host_.clock, service_, map_, gate_.directory, [this] { on_map(); }};
   DiskMonitor disk_{host_, options_, [this](DiskHealth health) { on_disk_health(health); }};
   std::unique_ptr<Listener> listener_;
-  OtherLoops other_loops_{serving_, shards_, peers_, map_};
+  OtherLoops other_loops_{assembly_, shards_, peers_, map_};
 };
 
 }  // namespace kahuna::node

@@ -7,8 +7,8 @@
 namespace kahuna::node {
 
 void NodeImpl::connect() {
-  shards_.connect(serving_.links(peers_, peers_.arrivals()));
-  serving_.on_leaders = [this] { watches_.on_map(); };
+  shards_.connect(assembly_.links(peers_, peers_.arrivals()));
+  assembly_.on_leaders = [this] { watches_.on_map(); };
   service_.links().possible_leaders = std::bind_front(&Reconciler::possible_leaders, &reconciler_);
   service_.links().collect_status = std::bind_front(&NodeImpl::collect_status, this);
   add_clock_handlers(service_, oracle_, horizon_, strict_snapshots_);
@@ -75,7 +75,7 @@ void NodeImpl::subscribe() {
 }
 
 void NodeImpl::on_map() {
-  serving_.on_map();
+  assembly_.on_map();
   other_loops_.on_map();
 }
 

@@ -7,7 +7,7 @@
 #include "kahuna/node/operations/options.h"
 #include "kahuna/node/peers/options.h"
 #include "kahuna/node/replica/options.h"
-#include "kahuna/node/serving/options.h"
+#include "kahuna/node/assembly/options.h"
 
 namespace kahuna::node {
 

@@ -1,7 +1,7 @@
 // No response reports the end of a lease while one of its keys can be read.
 #include <gtest/gtest.h>
 
-#include "kahuna/node/services/lease_keys.h"
+#include "kahuna/node/handlers/lease_keys.h"
 #include "kahuna/partition/format/lease.h"
 #include "schemas/keys_generated.h"
 #include "schemas/leases_generated.h"

@@ -1,5 +1,5 @@
 // The limit of a lease counts only the keys that belong to it.
-#include "kahuna/node/services/lease_keys.h"
+#include "kahuna/node/handlers/lease_keys.h"
 
 #include <gtest/gtest.h>
 

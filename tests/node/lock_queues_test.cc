@@ -1,5 +1,5 @@
 // A waiter that sends several requests.
-#include "kahuna/node/services/lock_queues.h"
+#include "kahuna/node/handlers/lock_queues.h"
 
 #include <gtest/gtest.h>
 

@@ -18,7 +18,7 @@ class OperatorClient {
     Json json;
   };
   Result<Report> report(std::string_view name, const Object& parameters = {});
-  // `command` is that of kahuna/node/services/clients_report.h.
+  // `command` is that of kahuna/node/handlers/clients_report.h.
   Result<Report> clients(std::string command, uint32_t rows);
   // Replaces the setting with `edit(value)`, and tries again if another writer was faster.
   Result<> edit(std::string_view setting,

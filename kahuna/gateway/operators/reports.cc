@@ -74,7 +74,7 @@ Result<std::string> parameters_of(std::string_view name, std::string_view typed)
   return out.take();
 }
 
-// `command` is that of node/services/clients_report.h.
+// `command` is that of node/handlers/clients_report.h.
 void collect_clients(node::FrontendApi& service, std::string_view command, const http::Head& head,
                      const std::shared_ptr<http::Response>& response) {
   // The reports name the keys, users and addresses of all clients.

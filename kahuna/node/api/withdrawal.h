@@ -1,4 +1,4 @@
-// The request that takes a waiter out of a lock's queue (services/lock_queues.h).
+// The request that takes a waiter out of a lock's queue (handlers/lock_queues.h).
 #pragma once
 
 #include "kahuna/node/api/request.h"

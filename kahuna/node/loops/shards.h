@@ -1,7 +1,7 @@
 // The replicas of a node, on all its event loops. Lives on the home loop.
 //
 // A partition is pinned to a loop by the layout. Work for another loop goes there, and comes back, as values, a
-// turn's worth at a time (outlet.h). The requests of clients take another way (serving/siblings.h).
+// turn's worth at a time (outlet.h). The requests of clients take another way (assembly/siblings.h).
 #pragma once
 
 #include <functional>

@@ -8,7 +8,7 @@
 #include "kahuna/node/api/reports.h"
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/node/operations/eviction_plan.h"
-#include "kahuna/node/services/activity_report.h"
+#include "kahuna/node/handlers/activity_report.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/placement/survey.h"
 #include "kahuna/text/reader.h"

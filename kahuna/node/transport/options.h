@@ -16,7 +16,7 @@ struct ConnectionOptions : virtual SharedOptions {
   size_t sessions_max = 20'000;
   size_t sessions_spare = 32;
   // Limit of the connections that the other loops dial to the peers, and of those that this node accepts from
-  // theirs (serving/loop_links.h). Beyond it the main loops carry the traffic.
+  // theirs (assembly/loop_links.h). Beyond it the main loops carry the traffic.
   size_t loop_links_max = 4'096;
   // The first client was refused for lack of room.
   std::function<void()> on_crowded;

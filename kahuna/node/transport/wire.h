@@ -47,7 +47,7 @@ struct Hello {
   bool founded = false;
   Revision roster_revision;
   bool hears_members = false;
-  uint32_t loop = 0;  // above 0: a connection of that loop alone (serving/loop_links.h)
+  uint32_t loop = 0;  // above 0: a connection of that loop alone (assembly/loop_links.h)
   std::vector<HelloMember> members;
   access::Credentials credentials;  // of a client; only decoded
   std::string progress;             // of a node: encoded BootCounters

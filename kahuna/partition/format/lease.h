@@ -3,11 +3,11 @@
 //
 //   LSE1 a key is attached before it is written, so the lease knows of every key that may name it;
 //   LSE2 an ended lease keeps its row until each attached key has been dropped
-//      (kahuna/node/services/leases.h). The key's partition records the drop as an operation of the
+//      (kahuna/node/handlers/leases.h). The key's partition records the drop as an operation of the
 //      lease, and refuses any later write under the lease;
 //   LSE3 a write names its attachment's stamp, and the drop has a higher one. Once the drop's record
 //      is evicted, the floor is above the attachment, so the write is still refused;
-//   LSE4 a key that has left a living lease is detached in three steps (node/services/lease_keys.h).
+//   LSE4 a key that has left a living lease is detached in three steps (node/handlers/lease_keys.h).
 //      The lease retires the key's place, so a later attachment gets a new one. The key's partition
 //      closes the place, and refuses later writes with it as in LSE2 and LSE3. The lease then removes
 //      the attachment, unless the key belonged to it at that moment or has a new place.

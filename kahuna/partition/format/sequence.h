@@ -1,6 +1,6 @@
 // Sequences: counters that issue each number once. A sequence is a record under a reserved key that
 // key requests cannot reach. Values are reserved from it in consecutive blocks, either for a single
-// request or by a leader that issues them from memory (node/services/blocks.h).
+// request or by a leader that issues them from memory (node/handlers/blocks.h).
 //
 //   SQ1 a value is reserved once, unless the sequence cycles, is created again, or is set to
 //      continue from another value;

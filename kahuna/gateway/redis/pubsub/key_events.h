@@ -1,5 +1,5 @@
 // Keyspace notifications. A loop with subscribers for them watches all keys
-// (kahuna/node/services/watches.h), so it sees each event once and in its key's order, also across
+// (kahuna/node/handlers/watches.h), so it sees each event once and in its key's order, also across
 // a failover. The events that a write carries (commands/events.h) replace the watch's own one.
 #pragma once
 

@@ -1,4 +1,4 @@
-#include "kahuna/node/serving/loop_links.h"
+#include "kahuna/node/assembly/loop_links.h"
 
 #include <utility>
 

@@ -9,14 +9,14 @@
 #include "kahuna/node/cluster/partition_map.h"
 #include "kahuna/node/loops/shards.h"
 #include "kahuna/node/peers/peers.h"
-#include "kahuna/node/serving/other_loop.h"
+#include "kahuna/node/assembly/other_loop.h"
 
 namespace kahuna::node {
 
 class OtherLoops {
  public:
-  // All outlive it. `serving` is the main loop's.
-  OtherLoops(Serving& serving, Shards& shards, Peers& peers, const PartitionMap& map);
+  // All outlive it. `assembly` is the main loop's.
+  OtherLoops(LoopAssembly& assembly, Shards& shards, Peers& peers, const PartitionMap& map);
   // The other loops have left by now, or do not run any more.
   ~OtherLoops();
   OtherLoops(const OtherLoops&) = delete;
@@ -34,11 +34,11 @@ class OtherLoops {
   void on_map();
   void on_peers();
 
-  // As in Serving.
+  // As in LoopAssembly.
   void close_frontends();
   void drain(Callback<void()> done);
   // For observers that share the thread of all loops.
-  void add_open_work(Serving::OpenWork& work) const;
+  void add_open_work(LoopAssembly::OpenWork& work) const;
 
  private:
   using Cell = std::unique_ptr<OtherLoop>;  // only its own loop looks inside
@@ -54,7 +54,7 @@ class OtherLoops {
   void send_routes();
   void send_peers();
 
-  Serving& serving_;
+  LoopAssembly& assembly_;
   Shards& shards_;
   Peers& peers_;
   const PartitionMap& map_;

@@ -1,4 +1,4 @@
-#include "kahuna/node/services/lock_queues.h"
+#include "kahuna/node/handlers/lock_queues.h"
 
 #include <algorithm>
 #include <utility>

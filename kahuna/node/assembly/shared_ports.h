@@ -7,7 +7,7 @@
 #include <map>
 #include <memory>
 
-#include "kahuna/node/serving/shared_parts.h"
+#include "kahuna/node/assembly/shared_parts.h"
 
 namespace kahuna::node {
 

@@ -1,4 +1,4 @@
-#include "kahuna/node/serving/other_loop.h"
+#include "kahuna/node/assembly/other_loop.h"
 
 #include <algorithm>
 #include <utility>
@@ -13,7 +13,7 @@ OtherLoop::OtherLoop(Host& host, const ServingOptions& options,
     : shard_(shard),
       main_(std::move(main)),
       fibers_(*host.clock, *host.scheduler),
-      serving_({.host = host,
+      assembly_({.host = host,
                 .fibers = fibers_,
                 .options = options,
                 .connections = connections,
@@ -24,10 +24,10 @@ OtherLoop::OtherLoop(Host& host, const ServingOptions& options,
                 .meta = nullptr,
                 .connected = [this] { return links_.connected(); },
                 .members = [this] { return links_.table().serving(); }}),
-      links_(connections, serving_.service, shard.main_loop()),
+      links_(connections, assembly_.service, shard.main_loop()),
       arrivals_(host, *this, nullptr, connections) {
-  Service& service = serving_.service;
-  shard.connect(serving_.links(links_, arrivals_));
+  Service& service = assembly_.service;
+  shard.connect(assembly_.links(links_, arrivals_));
   service.handlers().add_those_of(main_.handlers);
   service.links().possible_leaders = std::bind_front(&OtherLoop::possible_leaders, this);
   service.links().collect_status = [this](Callback<void(const NodeStatus&)> done) {
@@ -37,25 +37,25 @@ OtherLoop::OtherLoop(Host& host, const ServingOptions& options,
   };
   pass_reports_on();
   if (options.open_door) arrivals_.set_frontend(options.open_door(host, fibers_, service));
-  arrivals_.set_tls(serving_.gate.native_tls());
+  arrivals_.set_tls(assembly_.gate.native_tls());
   arrivals_.set_other_loops({.move = std::bind_front(&SharedParts::move_arrival, &shared)});
   shared.entries[service.view().loop()]->adopt = std::bind_front(&Arrivals::adopt, &arrivals_);
 }
 
 OtherLoop::~OtherLoop() {
-  serving_.world.shared.entries[serving_.service.view().loop()]->adopt = nullptr;
-  serving_.end_frontends();
+  assembly_.world.shared.entries[assembly_.service.view().loop()]->adopt = nullptr;
+  assembly_.end_frontends();
   fibers_.cancel_all();
 }
 
 // The callbacks of the options run on the main loop.
 void OtherLoop::pass_reports_on() {
-  serving_.gate.audit.pass_on = [this](auto write, const AuditLine& line) {
+  assembly_.gate.audit.pass_on = [this](auto write, const AuditLine& line) {
     shard_.answer([&audit = main_.audit, write, line] { (audit.*write)(line); });
   };
-  const Meter::ReportSlow& report = serving_.world.options.on_slow_request;
+  const Meter::ReportSlow& report = assembly_.world.options.on_slow_request;
   if (!report) return;
-  serving_.service.meter().set_report([this, &report](const Meter::Slow& slow) {
+  assembly_.service.meter().set_report([this, &report](const Meter::Slow& slow) {
     shard_.answer([&report, slow] { report(slow); });
   });
 }
@@ -63,7 +63,7 @@ void OtherLoop::pass_reports_on() {
 void OtherLoop::set_routes(std::shared_ptr<const RoutingTable> routes) {
   routes_ = std::move(routes);
   map_ = routes_->map;
-  serving_.on_map();
+  assembly_.on_map();
 }
 
 void OtherLoop::set_peers(std::shared_ptr<const PeerTable> peers) {
@@ -80,7 +80,7 @@ std::vector<NodeId> OtherLoop::possible_leaders(PartitionId partition, bool wide
     return listed == routes_->replicas.end() || std::ranges::count(listed->second, node) > 0;
   };
   const bool is_stalled = shard_.groups() && shard_.groups()->disk_policy().health().is_stalled;
-  if (!descriptor || (!is_stalled && is_wanted(serving_.service.view().self()) &&
+  if (!descriptor || (!is_stalled && is_wanted(assembly_.service.view().self()) &&
                       main_.range_owners.has(*descriptor)))
     return {};
   std::vector<NodeId> connected = links_.connected();
@@ -90,13 +90,13 @@ std::vector<NodeId> OtherLoop::possible_leaders(PartitionId partition, bool wide
 }
 
 bool OtherLoop::on_batch(NodeId from, const wire::PeerBatch& batch, ByteView bytes) {
-  if (NodeId(batch.from()) != from || NodeId(batch.to()) != serving_.service.view().self())
+  if (NodeId(batch.from()) != from || NodeId(batch.to()) != assembly_.service.view().self())
     return true;
-  serving_.service.hear(HighWaterMarks{Watermark(batch.watermark()), Timestamp(batch.heard())});
-  serving_.siblings.deliver(from, batch, bytes);
-  const Time now = serving_.world.host.clock->now();
-  if (now >= next_report_ && reported_ != serving_.service.view().watermark()) {
-    reported_ = serving_.service.view().watermark();
+  assembly_.service.hear(HighWaterMarks{Watermark(batch.watermark()), Timestamp(batch.heard())});
+  assembly_.siblings.deliver(from, batch, bytes);
+  const Time now = assembly_.world.host.clock->now();
+  if (now >= next_report_ && reported_ != assembly_.service.view().watermark()) {
+    reported_ = assembly_.service.view().watermark();
     next_report_ = now + ProgressKeeper::kPauseMin;
     shard_.answer([report = main_.on_traffic] { report(); });
   }

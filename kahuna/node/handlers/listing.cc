@@ -1,4 +1,4 @@
-#include "kahuna/node/services/listing.h"
+#include "kahuna/node/handlers/listing.h"
 
 #include <algorithm>
 #include <map>

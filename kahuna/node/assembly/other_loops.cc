@@ -1,32 +1,32 @@
-#include "kahuna/node/serving/other_loops.h"
+#include "kahuna/node/assembly/other_loops.h"
 
 #include <utility>
 
 namespace kahuna::node {
 
-OtherLoops::OtherLoops(Serving& serving, Shards& shards, Peers& peers, const PartitionMap& map)
-    : serving_(serving), shards_(shards), peers_(peers), map_(map) {
+OtherLoops::OtherLoops(LoopAssembly& assembly, Shards& shards, Peers& peers, const PartitionMap& map)
+    : assembly_(assembly), shards_(shards), peers_(peers), map_(map) {
   while (cells_.size() < shards.loops()) cells_.push_back(std::make_shared<Cell>());
 }
 
 OtherLoops::~OtherLoops() {
-  serving_.world.shared.entries[0]->adopt = nullptr;
+  assembly_.world.shared.entries[0]->adopt = nullptr;
   for (size_t loop = 1; loop < cells_.size(); ++loop) leave(loop);
 }
 
 void OtherLoops::build() {
   if (cells_.size() == 1) return;
-  const Serving::World& world = serving_.world;
+  const LoopAssembly::World& world = assembly_.world;
   for (size_t loop = 1; loop < cells_.size(); ++loop) {
     const auto collect_status = [this, loop](Token token) {
-      serving_.service.collect_status([this, loop, token](const NodeStatus& status) {
+      assembly_.service.collect_status([this, loop, token](const NodeStatus& status) {
         on_loop(loop, [token, status](OtherLoop& other) { other.on_status(token, status); });
       });
     };
     shards_.on_loop(loop,
                     [cell = cells_[loop], &there = world.host.loops->host(loop), &world,
-                     main = OtherLoop::Main{serving_.service.handlers(), shards_.range_owners(),
-                                            serving_.gate.audit, collect_status,
+                     main = OtherLoop::Main{assembly_.service.handlers(), shards_.range_owners(),
+                                            assembly_.gate.audit, collect_status,
                                             [this] { peers_.on_traffic(); }}](Shard& shard) {
                       *cell = std::make_unique<OtherLoop>(there, world.options, world.connections,
                                                           world.shared, shard, main);
@@ -38,11 +38,11 @@ void OtherLoops::build() {
   world.shared.entries[0]->adopt = std::bind_front(&Arrivals::adopt, &peers_.arrivals());
   await_each([](OtherLoop&, Callback<void()> built) { built(); },
              [this] { peers_.arrivals().share_tls_handshakes(); });
-  serving_.gate.directory.send_copy = [this](Directory::Copy copy, Callback<void()> done) {
+  assembly_.gate.directory.send_copy = [this](Directory::Copy copy, Callback<void()> done) {
     await_each(
         [shared = std::make_shared<const Directory::Copy>(std::move(copy))](
             OtherLoop& other, Callback<void()> taken) {
-          other.serving().gate.directory.take(*shared);
+          other.assembly().gate.directory.take(*shared);
           taken();
         },
         std::move(done));
@@ -68,7 +68,7 @@ void OtherLoops::await_each(const std::function<void(OtherLoop&, Callback<void()
     if (--waits_.find(token)->left == 0) waits_.take(token).done();
   };
   on_each([call, count](OtherLoop& other) {
-    call(other, [&shard = other.serving().world.shard, count] { shard.answer(count); });
+    call(other, [&shard = other.assembly().world.shard, count] { shard.answer(count); });
   });
 }
 
@@ -77,10 +77,10 @@ void OtherLoops::open_frontend(size_t place, const Frontend& frontend) {
   // A loop on which it fails to open gives its connections back.
   await_each(
       [place, port = frontend.address().port](OtherLoop& other, Callback<void()> opened) {
-        (void)other.serving().open_frontend(place, port);
+        (void)other.assembly().open_frontend(place, port);
         opened();
       },
-      [this, place] { serving_.share_frontend(place); });
+      [this, place] { assembly_.share_frontend(place); });
 }
 
 void OtherLoops::open(NodeId self, ClusterId cluster) {
@@ -92,12 +92,12 @@ void OtherLoops::open(NodeId self, ClusterId cluster) {
 
 void OtherLoops::on_map() {
   if (cells_.size() > 1 && !std::exchange(routes_are_due_, true))
-    serving_.world.host.scheduler->defer(lifetime_.guard([this] { send_routes(); }));
+    assembly_.world.host.scheduler->defer(lifetime_.guard([this] { send_routes(); }));
 }
 
 void OtherLoops::on_peers() {
   if (cells_.size() > 1 && !std::exchange(peers_are_due_, true))
-    serving_.world.host.scheduler->defer(lifetime_.guard([this] { send_peers(); }));
+    assembly_.world.host.scheduler->defer(lifetime_.guard([this] { send_peers(); }));
 }
 
 void OtherLoops::send_routes() {
@@ -120,19 +120,19 @@ void OtherLoops::send_peers() {
 }
 
 void OtherLoops::close_frontends() {
-  on_each([](OtherLoop& other) { other.serving().close_frontends(); });
+  on_each([](OtherLoop& other) { other.assembly().close_frontends(); });
 }
 
 void OtherLoops::drain(Callback<void()> done) {
   await_each(
-      [](OtherLoop& other, Callback<void()> idle) { other.serving().drain(std::move(idle)); },
+      [](OtherLoop& other, Callback<void()> idle) { other.assembly().drain(std::move(idle)); },
       std::move(done));
 }
 
-void OtherLoops::add_open_work(Serving::OpenWork& work) const {
+void OtherLoops::add_open_work(LoopAssembly::OpenWork& work) const {
   for (const std::shared_ptr<Cell>& cell : cells_) {
     if (!*cell) continue;
-    const Serving::OpenWork its = (*cell)->serving().open_work();
+    const LoopAssembly::OpenWork its = (*cell)->assembly().open_work();
     for (size_t i = 0; i < its.size(); ++i) work[i].second += its[i].second;
   }
 }

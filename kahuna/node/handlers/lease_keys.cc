@@ -1,4 +1,4 @@
-#include "kahuna/node/services/lease_keys.h"
+#include "kahuna/node/handlers/lease_keys.h"
 
 #include <algorithm>
 #include <bit>

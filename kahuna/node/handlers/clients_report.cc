@@ -1,4 +1,4 @@
-#include "kahuna/node/services/clients_report.h"
+#include "kahuna/node/handlers/clients_report.h"
 
 #include <algorithm>
 #include <bit>

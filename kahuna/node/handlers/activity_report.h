@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/node/services/lock_queues.h"
+#include "kahuna/node/handlers/lock_queues.h"
 
 namespace kahuna::node {
 

@@ -9,19 +9,19 @@
 #include "kahuna/node/client/router.h"
 #include "kahuna/node/clock/timestamps.h"
 #include "kahuna/node/scripting/scripts.h"
-#include "kahuna/node/services/blocks.h"
-#include "kahuna/node/services/lease_keys.h"
-#include "kahuna/node/services/leases.h"
-#include "kahuna/node/services/listing.h"
-#include "kahuna/node/services/lock_queues.h"
-#include "kahuna/node/serving/options.h"
-#include "kahuna/node/serving/shared_ports.h"
-#include "kahuna/node/serving/siblings.h"
+#include "kahuna/node/handlers/blocks.h"
+#include "kahuna/node/handlers/lease_keys.h"
+#include "kahuna/node/handlers/leases.h"
+#include "kahuna/node/handlers/listing.h"
+#include "kahuna/node/handlers/lock_queues.h"
+#include "kahuna/node/assembly/options.h"
+#include "kahuna/node/assembly/shared_ports.h"
+#include "kahuna/node/assembly/siblings.h"
 #include "kahuna/node/transactions/txn_service.h"
 
 namespace kahuna::node {
 
-class Serving {
+class LoopAssembly {
  public:
   // All outlive it.
   struct World {
@@ -39,10 +39,10 @@ class Serving {
   };
   using OpenWork = std::vector<std::pair<std::string_view, size_t>>;
 
-  explicit Serving(World its_world);
-  ~Serving();
-  Serving(const Serving&) = delete;
-  Serving& operator=(const Serving&) = delete;
+  explicit LoopAssembly(World its_world);
+  ~LoopAssembly();
+  LoopAssembly(const LoopAssembly&) = delete;
+  LoopAssembly& operator=(const LoopAssembly&) = delete;
 
   // The links of this loop's Shard.
   Shard::Links links(Forwarder& peers, const Arrivals& arrivals);

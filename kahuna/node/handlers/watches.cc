@@ -1,4 +1,4 @@
-#include "kahuna/node/services/watches.h"
+#include "kahuna/node/handlers/watches.h"
 
 #include <algorithm>
 #include <map>
@@ -8,7 +8,7 @@
 #include "kahuna/node/cluster/identity.h"
 #include "kahuna/node/loops/shards.h"
 #include "kahuna/node/peers/peers.h"
-#include "kahuna/node/services/joined_events.h"
+#include "kahuna/node/handlers/joined_events.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/format/restored.h"
 #include "kahuna/partition/state/keyspaces.h"

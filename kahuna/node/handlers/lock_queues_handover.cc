@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "kahuna/node/services/lock_queues.h"
+#include "kahuna/node/handlers/lock_queues.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/locks_generated.h"

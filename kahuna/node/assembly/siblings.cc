@@ -1,4 +1,4 @@
-#include "kahuna/node/serving/siblings.h"
+#include "kahuna/node/assembly/siblings.h"
 
 #include <algorithm>
 #include <bit>

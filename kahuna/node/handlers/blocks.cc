@@ -1,4 +1,4 @@
-#include "kahuna/node/services/blocks.h"
+#include "kahuna/node/handlers/blocks.h"
 
 #include <algorithm>
 #include <utility>

@@ -8,8 +8,8 @@
 #include <memory>
 
 #include "kahuna/node/loops/status.h"
-#include "kahuna/node/serving/loop_links.h"
-#include "kahuna/node/serving/serving.h"
+#include "kahuna/node/assembly/loop_links.h"
+#include "kahuna/node/assembly/loop_assembly.h"
 
 namespace kahuna::node {
 
@@ -38,11 +38,11 @@ class OtherLoop final : private Arrivals::Hooks {
   OtherLoop(const OtherLoop&) = delete;
   OtherLoop& operator=(const OtherLoop&) = delete;
 
-  Serving& serving() { return serving_; }
+  LoopAssembly& assembly() { return assembly_; }
   Arrivals& arrivals() { return arrivals_; }
 
   // From the main loop.
-  void open(NodeId self, ClusterId cluster) { serving_.service.open(map_, self, cluster); }
+  void open(NodeId self, ClusterId cluster) { assembly_.service.open(map_, self, cluster); }
   void set_routes(std::shared_ptr<const RoutingTable> routes);
   void set_peers(std::shared_ptr<const PeerTable> peers);
   void on_status(Token token, const NodeStatus& status) { statuses_.take(token)(status); }
@@ -59,7 +59,7 @@ class OtherLoop final : private Arrivals::Hooks {
   void on_node_gone(NodeId node, std::optional<uint64_t> /*boot*/) override {
     shard_.peer_disconnected(node);
   }
-  CountedPtr<MemoryBudget> budget() const override { return serving_.service.budget(); }
+  CountedPtr<MemoryBudget> budget() const override { return assembly_.service.budget(); }
 
   Shard& shard_;
   const Main main_;
@@ -68,7 +68,7 @@ class OtherLoop final : private Arrivals::Hooks {
   std::shared_ptr<const RoutingTable> routes_;
   partition::Map map_;  // that of routes_, at an address that stays
   Waiting<Callback<void(const NodeStatus&)>> statuses_;
-  Serving serving_;
+  LoopAssembly assembly_;
   LoopLinks links_;
   Arrivals arrivals_;
   Watermark reported_;  // by on_traffic

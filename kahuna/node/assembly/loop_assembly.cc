@@ -1,16 +1,16 @@
-#include "kahuna/node/serving/serving.h"
+#include "kahuna/node/assembly/loop_assembly.h"
 
 #include <utility>
 
 #include "kahuna/node/admission/admission.h"
 #include "kahuna/node/admission/connections.h"
 #include "kahuna/node/admission/modest_poll.h"
-#include "kahuna/node/services/activity_report.h"
-#include "kahuna/node/services/clients_report.h"
+#include "kahuna/node/handlers/activity_report.h"
+#include "kahuna/node/handlers/clients_report.h"
 
 namespace kahuna::node {
 
-Serving::Serving(World its_world)
+LoopAssembly::LoopAssembly(World its_world)
     : world(std::move(its_world)),
       service(world.host, world.shard, world.shared.high_water, world.options),
       siblings(world.host, world.options, world.shared, world.shard, service),
@@ -56,11 +56,11 @@ Serving::Serving(World its_world)
   subscribe();
 }
 
-Serving::~Serving() {
+LoopAssembly::~LoopAssembly() {
   end_frontends();
 }
 
-Shard::Links Serving::links(Forwarder& peers, const Arrivals& arrivals) {
+Shard::Links LoopAssembly::links(Forwarder& peers, const Arrivals& arrivals) {
   return {.peers = &peers,
           .time = &timestamps,
           .barrier = service.links().barrier,
@@ -76,7 +76,7 @@ Shard::Links Serving::links(Forwarder& peers, const Arrivals& arrivals) {
           }};
 }
 
-void Serving::subscribe() {
+void LoopAssembly::subscribe() {
   ReplicaEvents& events = world.events;
   events.subscribe<LeaderChanged>([this](const LeaderChanged& event) {
     if (event.partition == kMetaPartition) timestamps.look_again();
@@ -98,13 +98,13 @@ void Serving::subscribe() {
       [this](const auto& event) { transactions_.coordinator().recover(event.intent); });
 }
 
-void Serving::on_map() {
+void LoopAssembly::on_map() {
   service.on_map();
   notify_waiters_soon();
 }
 
 // Thousands of partitions may change their leader at once, and each notification visits all waiters.
-void Serving::notify_waiters_soon() {
+void LoopAssembly::notify_waiters_soon() {
   constexpr Duration kDelay = Duration::millis(20);
   if (waiters_timer_.is_pending()) return;
   waiters_timer_.start_after(kDelay, [this] {
@@ -115,7 +115,7 @@ void Serving::notify_waiters_soon() {
   });
 }
 
-Result<Frontend*> Serving::open_frontend(size_t place, uint16_t port) {
+Result<Frontend*> LoopAssembly::open_frontend(size_t place, uint16_t port) {
   Opened& opened = frontends_[place];
   if (!opened.ports)
     opened.ports = std::make_unique<SharedPorts>(world.host, world.shared, place, port);
@@ -125,7 +125,7 @@ Result<Frontend*> Serving::open_frontend(size_t place, uint16_t port) {
   return opened.frontend.get();
 }
 
-void Serving::close_frontends() {
+void LoopAssembly::close_frontends() {
   for (const Opened& opened : frontends_) {
     if (!opened.frontend) continue;
     ++open_frontends_;
@@ -135,7 +135,7 @@ void Serving::close_frontends() {
   }
 }
 
-void Serving::drain(Callback<void()> done) {
+void LoopAssembly::drain(Callback<void()> done) {
   lock_queues_.close();
   // The last answers are on their way then, or their clients have them.
   service.close(lifetime_.guard([this, done = std::move(done)]() mutable {
@@ -144,13 +144,13 @@ void Serving::drain(Callback<void()> done) {
   }));
 }
 
-void Serving::end_frontends() {
+void LoopAssembly::end_frontends() {
   lifetime_.end();
   world.shared.entries[service.view().loop()]->accept = nullptr;
   for (Opened& opened : frontends_) opened.frontend.reset();
 }
 
-Serving::OpenWork Serving::open_work() const {
+LoopAssembly::OpenWork LoopAssembly::open_work() const {
   return {{"requests", service.in_flight()},
           {"permits of admission", service.open_permits()},
           {"requests to replicas", world.shard.open_requests()},

@@ -1,4 +1,4 @@
-#include "kahuna/node/services/leases.h"
+#include "kahuna/node/handlers/leases.h"
 
 #include <algorithm>
 #include <utility>

@@ -17,7 +17,7 @@
 #include "kahuna/node/api/operation_ids.h"
 #include "kahuna/node/client/router.h"
 #include "kahuna/node/routing/service.h"
-#include "kahuna/node/services/leases.h"
+#include "kahuna/node/handlers/leases.h"
 #include "runtime/fiber.h"
 
 namespace kahuna::node {

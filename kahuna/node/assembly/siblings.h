@@ -13,7 +13,7 @@
 #include "kahuna/node/api/outlet.h"
 #include "kahuna/node/loops/shard.h"
 #include "kahuna/node/routing/service.h"
-#include "kahuna/node/serving/shared_parts.h"
+#include "kahuna/node/assembly/shared_parts.h"
 
 namespace kahuna::node {
 

@@ -1,4 +1,4 @@
-#include "kahuna/node/services/joined_events.h"
+#include "kahuna/node/handlers/joined_events.h"
 
 #include <memory>
 #include <vector>

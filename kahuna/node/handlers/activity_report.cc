@@ -1,4 +1,4 @@
-#include "kahuna/node/services/activity_report.h"
+#include "kahuna/node/handlers/activity_report.h"
 
 #include <algorithm>
 #include <ranges>

@@ -1,4 +1,4 @@
-#include "kahuna/node/serving/shared_ports.h"
+#include "kahuna/node/assembly/shared_ports.h"
 
 #include <utility>
 
