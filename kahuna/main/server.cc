@@ -72,13 +72,20 @@ cli::Machine this_machine() {
 
 // Each port for clients may have as many connections as the others.
 gateway::http::Limits port_limits(const cli::ServerOptions& options,
-                                  const Descriptors& descriptors) {
+                                  const Descriptors& descriptors, cli::Log& log) {
   const size_t ports = size_t{1} + options.http.has_value() + options.redis.has_value() +
                        options.redis_sentinel.has_value() + options.etcd.listen.has_value();
   gateway::http::Limits limits;
   limits.connections_max = descriptors.clients / ports;
   limits.refused_max = std::min(limits.refused_max, limits.connections_max / 8);
   limits.head_timeout = limits.body_timeout = options.client_read_timeout;
+  limits.on_crowded = [&log, most = limits.connections_max] {
+    log.warn("clients-refused",
+             {{"text", "a port for HTTP, Redis or etcd has " + std::to_string(most) +
+                           " busy connections, and refuses further clients until some leave; "
+                           "'kahuna clients' lists them, and a higher limit of open files "
+                           "(ulimit -n, LimitNOFILE=) allows more"}});
+  };
   return limits;
 }
 
@@ -176,7 +183,7 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   result.event_bytes = memory.events;
   result.save_bytes = memory.unsaved;
   result.client_limits.input_timeout = options.client_read_timeout;
-  const gateway::http::Limits limits = port_limits(options, descriptors);
+  const gateway::http::Limits limits = port_limits(options, descriptors, log);
   const gateway::http::MakeSite site = gateway::backups::with_backups(
       gateway::http::make_root,
       {options.backup_dir, options.name, options.listen, options.partitions, backups});
@@ -217,6 +224,7 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   if (options.reads == "lease") result.raft.reads = raft::Reads::kLease;
   result.raft.clock_drift_ppm_max = options.clock_drift_ppm_max;
   result.flush_bytes = std::min(options.flush_bytes, memory.unflushed_log);
+  result.snapshot_log_bytes = (2 * memory.kept_log) + memory.unflushed_log;
   result.disk_reserve_bytes = options.disk_reserve_bytes;
   fit_to_volume(result, net::volume_bytes(options.data) / options.loops);
   result.log_keep_bytes = options.log_keep_bytes;

@@ -113,6 +113,7 @@ class Server final : public Ports {
 
   void accept(const std::shared_ptr<const Port>& port, std::unique_ptr<Stream> stream) {
     const bool is_refused = !make_room();
+    if (is_refused && !std::exchange(was_crowded_, true) && limits_.on_crowded) report_crowded();
     if (is_refused && !make_room_for_refusal()) return;  // closes it
     // A refused connection lingers. If it took room, clients that retry would keep the port full.
     const bool takes_room = !is_refused;
@@ -122,6 +123,11 @@ class Server final : public Ports {
                                                      [this, id] { drop(id); }),
                         takes_room ? count_.add() : nullptr, is_refused};
     if (is_refused) refused_ids_.insert(id);
+  }
+
+  void report_crowded() {
+    if (!host_.loops || host_.loops->self() == 0) return limits_.on_crowded();
+    was_crowded_ = host_.loops->post(0, [report = limits_.on_crowded] { report(); });
   }
 
   // The oldest refused connection gives way, since the new one may be a health check.
@@ -179,6 +185,7 @@ class Server final : public Ports {
   const Limits limits_;
   const SharedCount count_ = limits_.connections.value_or(SharedCount());
   std::set<uint64_t> refused_ids_;  // of this loop
+  bool was_crowded_ = false;
   std::map<uint16_t, Opened> ports_;
   std::map<uint64_t, Client> connections_;
   uint64_t next_ = 1;

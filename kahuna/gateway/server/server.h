@@ -3,7 +3,7 @@
 //   SV1 HTTP/1.1 and HTTP/2 share a port, and the first bytes select the version;
 //   SV2 input that is not HTTP, or is ambiguous, is refused, and its connection ends;
 //   SV3 at the connection limit, the connection that was idle longest is closed. If none is idle,
-//       new clients are refused, except for a health check over HTTP/1.1.
+//       new clients are refused, except for a health check or the metrics over HTTP/1.1.
 #pragma once
 
 #include <functional>

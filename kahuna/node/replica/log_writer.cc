@@ -137,7 +137,7 @@ void LogWriter::release_flushed(bool is_short_of_room) {
     }
     if (group->install) continue;
     Index upto = std::min(mark->second.index,
-                          std::max(own(*group).trim, releasable(*group, keep_of(*group))));
+                          std::max(own(*group).trim, releasable(*group, keep_of(*group), total)));
     if (upto <= own(*group).released || upto <= raft::kFoundingBase.index) continue;
     CHECK_LE(upto, engine_.flushed().at(group->id).index);  // G5
     own(*group).released = upto;
@@ -149,13 +149,14 @@ void LogWriter::release_flushed(bool is_short_of_room) {
 }
 
 // Returns the last entry that lagging replicas do not need. A replica that receives a snapshot continues
-// behind it, so those entries stay unless the log is close to its limit.
-Index LogWriter::releasable(const Group& group, uint64_t keep_bytes) {
+// behind it, so those entries stay unless this log or all logs of the loop, with `total_bytes`, are too large.
+Index LogWriter::releasable(const Group& group, uint64_t keep_bytes, uint64_t total_bytes) {
   const Index last = group.replica.status().last.index;
   const Index by_count(last.value() - std::min<uint64_t>(last.value(), options_.log_keep_entries));
   const Index index = std::max(group.replica.before_last(keep_bytes), by_count);
   auto held = placements_.awaits_child(group) ? Index() : streams_.held(group.replica);
-  if (!held || group.replica.log_bytes() > options_.raft.log_bytes_max / kLogShareKept)
+  if (!held || total_bytes > options_.snapshot_log_bytes ||
+      group.replica.log_bytes() > options_.raft.log_bytes_max / kLogShareKept)
     return index;
   return std::min(index, *held);
 }

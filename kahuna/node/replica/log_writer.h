@@ -66,7 +66,7 @@ class LogWriter {
   void on_persisted(PartitionId id, raft::WriteId write, Index last, Time began);
   // For journal::Memory.
   std::optional<raft::Entry> held(PartitionId id, Index index) const;
-  Index releasable(const Group& group, uint64_t keep_bytes);
+  Index releasable(const Group& group, uint64_t keep_bytes, uint64_t total_bytes);
 
   Host& host_;
   GroupTable& groups_;

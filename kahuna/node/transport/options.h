@@ -26,6 +26,8 @@ struct SnapshotOptions : virtual SharedOptions {
   // Limit of a partition's flushed log that is kept for lagging replicas. Beyond it the log is
   // compacted, and those replicas need a snapshot.
   size_t log_keep_bytes = size_t{64} << 20;
+  // The entries behind a snapshot stay until it has arrived, while the logs of the loop are below this.
+  size_t snapshot_log_bytes = SIZE_MAX;
   size_t flush_bytes = size_t{64} << 20;           // engine flush when so much was applied
   size_t snapshot_part_bytes = size_t{256} << 10;  // rows in one message of a snapshot, about
   size_t snapshot_bytes_per_second =

@@ -69,7 +69,7 @@ inline constexpr size_t kSnapshotStreamsMax = 4;
 // after so many.
 inline constexpr int64_t kSnapshotPatience = 10;
 // The log behind a state that is sent is kept up to this share of raft::Options::log_bytes_max (one
-// over it); near that the state is sent so many times faster.
+// over it), and to SnapshotOptions::snapshot_log_bytes; near that the state is sent so many times faster.
 inline constexpr uint64_t kLogShareKept = 2;
 inline constexpr uint64_t kHurryMax = 16;
 

@@ -242,9 +242,8 @@ void SnapshotStreams::wait_for_reply(Stream& stream) {
 }
 
 uint64_t SnapshotStreams::bytes_per_second(PartitionId group) const {
-  const uint64_t most = options_.raft.log_bytes_max / kLogShareKept;
-  const uint64_t usual = options_.log_keep_bytes + options_.flush_bytes;
-  CHECK_LT(usual, most);  // fitted()
+  const uint64_t most = std::min(options_.raft.log_bytes_max / kLogShareKept, options_.snapshot_log_bytes);
+  const uint64_t usual = std::min<uint64_t>(options_.log_keep_bytes + options_.flush_bytes, most / 2);
   const uint64_t log = std::clamp(hooks_.log_bytes(group), usual, most);
   if (log == usual) return options_.snapshot_bytes_per_second;
   SOMETIMES(snapshot_hurries);

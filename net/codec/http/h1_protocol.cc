@@ -13,10 +13,11 @@ namespace {
 constexpr size_t kAheadBytesMax = size_t{64} << 10;
 
 // Kubernetes would kill a node whose health checks fail because its clients have leaked connections.
+// Its operators need its metrics most at such a time.
 bool is_health_check(const Head& head) {
   const std::string_view first = std::string_view(head.path).substr(0, head.path.find('/', 1));
   return (head.method == "GET" || head.method == "HEAD") &&
-         (first == "/livez" || first == "/readyz" || first == "/health");
+         (first == "/livez" || first == "/readyz" || first == "/health" || first == "/metrics");
 }
 
 }  // namespace

@@ -30,6 +30,8 @@ struct Limits {
   // are refused. So many more connections are accepted, only to send that refusal.
   size_t connections_max = 10'000;
   size_t refused_max = 32;
+  // Runs on the main loop, for the first refusal of each loop. May be empty.
+  std::function<void()> on_crowded;
   // Counts the connections of all event loops that serve the port. None: there is one loop.
   std::optional<SharedCount> connections;
 
