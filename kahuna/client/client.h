@@ -9,12 +9,16 @@
 // C3 the watermark of every reply is remembered and sent with every later request, as is the highest
 //    version that was read or written: what this client writes next comes after it in every snapshot;
 // C4 leaders are learned from Response.route (ranges of positions) and asked directly the next time;
-// C5 at most `in_flight_max` operations; beyond it kOverloaded, except for watches and the release of a lock;
+// C5 at most `in_flight_max` operations; beyond it kOverloaded, except for watches, renewals and releases;
 // C6 requests leave a silent node (net/codec/silence.h) for one that answers, twice at most;
 // C7 one reachable endpoint is enough. While a connection works, a request waits 50 ms at most for
 //    another, and not at all for an address that has failed;
 // C8 all requests go to the cluster that has answered first. A node without one gets only status requests;
-// C9 a node below kOldestLiveLevel gets no request. If all nodes are such, operations fail at once with kVersion.
+// C9 a node below kOldestLiveLevel gets no request. If all nodes are such, operations fail at once with kVersion;
+// C10 requests beyond the credit of a connection (credit.h) wait in the client. Locks, leases and watches need none;
+// C11 a write that has not been executed is not sent in the last fifth of its timeout, or in its last second if that
+//    is shorter. Nodes end their waits then too. So load alone leaves no outcome unknown;
+// C12 each attempt has the whole timeout. If its connection makes no progress, a copy goes to another node.
 #pragma once
 
 #include <cstdint>
@@ -37,7 +41,8 @@ namespace kahuna::client {
 struct Options {
   std::vector<Address> endpoints;            // at least one; more are learned, while connected
   Duration timeout = Duration::seconds(10);  // per operation, over all its attempts
-  Duration attempt_timeout = Duration::seconds(2);  // then another attempt, perhaps elsewhere
+  // After so long without an answer or moving bytes, a copy of the request goes to another node (C12).
+  Duration attempt_timeout = Duration::seconds(2);
   Duration connect_timeout = Duration::seconds(1);
   size_t in_flight_max = 65'536;
   // Requests to one node that its connection has not taken yet; beyond it they wait. The largest

@@ -24,11 +24,16 @@ constexpr uint32_t kHopsMax = 4;
 constexpr size_t kRequestOverheadBytes = 1024;
 constexpr size_t kErrorTextBytesMax = 512;
 constexpr size_t kKeptStringBytes = 4096;
-// With less time left, a write could get its turn too late to learn its outcome.
-constexpr Duration kQueueAgainMin = Duration::seconds(1);
+// The margin of a deadline is a fifth of the timeout, up to this (C11).
+constexpr Duration kMarginMax = Duration::seconds(1);
 // Partitions store replies for 15 seconds. So an id with such a watermark outlasts the default timeout.
 constexpr Duration kWatermarkAgeMax = Duration::seconds(5);
-constexpr Duration kTimerGrain = Duration::millis(1);
+// The timer visits every slot, so it runs less often in a large table.
+constexpr Duration kTimerGrain = Duration::millis(1), kTimerGrainPerSlot = Duration::nanos(250);
+
+size_t slot_of(uint64_t number) {
+  return number & (kSlotsMax - 1);
+}
 
 uint64_t request_id(const Operation& operation) {
   return operation.number << kAttemptBits | operation.attempt;
@@ -40,6 +45,12 @@ void empty(std::string& text) {
   } else {
     text.clear();
   }
+}
+
+Error no_credit() {
+  return {ErrorCode::kOverloaded, Reason::kQueueTimeout,
+          "the request has waited in the client, behind earlier ones that the node or the network "
+          "cannot take so fast. Send fewer requests at a time"};
 }
 
 // No two clients share a stream. A host never repeats a timer's id, whatever copy of it a client
@@ -90,7 +101,8 @@ void Dispatcher::reject(Completion done, Error error) {
 }
 
 Operation* Dispatcher::admit(wire::RequestKind kind, std::string_view key,
-                             std::optional<Duration> timeout, Completion done, size_t extra_bytes) {
+                             std::optional<Duration> timeout, Completion done, size_t extra_bytes,
+                             Duration waits) {
   if (closed_) {
     reject(std::move(done),
            Error(ErrorCode::kClosed, Reason::kClientClosed, "the client was closed"));
@@ -109,10 +121,7 @@ Operation* Dispatcher::admit(wire::RequestKind kind, std::string_view key,
                   std::to_string(codec::kFrameBytesMax - kRequestOverheadBytes) + " fit a frame"));
     return nullptr;
   }
-  // Nobody repeats a refused release, and its lock would stop other clients until it expires.
-  // A watch has one request at a time, and would repeat a refused one without a pause.
-  const bool is_exempt = kind == wire::RequestKind::TxnUnlock || kind == wire::RequestKind::Watch;
-  if (active_ >= (is_exempt ? kSlotsMax : options_.in_flight_max)) {
+  if (active_ >= (is_urgent(kind) ? kSlotsMax : options_.in_flight_max)) {
     SOMETIMES(client_in_flight_max);
     reject(std::move(done), Error(ErrorCode::kOverloaded, Reason::kQueueFull,
                                   "too many operations in flight: " + std::to_string(active_)));
@@ -121,14 +130,14 @@ Operation* Dispatcher::admit(wire::RequestKind kind, std::string_view key,
   if (free_slots_.empty()) {
     free_slots_.push_back(static_cast<uint32_t>(operations_.size()));
     operations_.push_back(std::make_unique<Operation>());
+    dues_.push_back(Time::max());
   }
   const uint32_t slot = free_slots_.back();
   free_slots_.pop_back();
   ++active_;
   Operation& operation = *operations_[slot];
   CHECK_EQ(operation.state, Operation::State::kFree);
-  last_generation_ = last_generation_ % (kGenerationsMax - 1) + 1;
-  operation.number = last_generation_ << kSlotBits | slot;
+  renumber(operation, slot);
   operation.state = Operation::State::kPaused;
   operation.kind = kind;
   operation.key.assign(key);
@@ -138,18 +147,24 @@ Operation* Dispatcher::admit(wire::RequestKind kind, std::string_view key,
     operation.position.resize(partition::space_start(operation.position).size());
   operation.at = kLatest;
   operation.age = {};
-  operation.patience = options_.attempt_timeout;
-  const Time now = host_.clock->now();
-  operation.deadline = now + std::max(timeout.value_or(options_.timeout), Duration::nanos(1));
-  operation.due = operation.deadline;
+  operation.may_wait = waits > Duration();
+  operation.copy_after = options_.attempt_timeout + waits;
+  const Duration total = std::max(timeout.value_or(options_.timeout), Duration::nanos(1)) + waits;
+  operation.deadline = {host_.clock->now(), total, std::min(total / 5, kMarginMax)};
   operation.done = std::move(done);
   return &operation;
+}
+
+void Dispatcher::renumber(Operation& operation, size_t slot) {
+  last_generation_ = last_generation_ % (kGenerationsMax - 1) + 1;
+  operation.number = last_generation_ << kSlotBits | slot;
 }
 
 Completion Dispatcher::release(Operation& operation) {
   CHECK_GT(active_, size_t{0});
   --active_;
-  free_slots_.push_back(static_cast<uint32_t>(operation.number & (kSlotsMax - 1)));
+  free_slots_.push_back(static_cast<uint32_t>(slot_of(operation.number)));
+  dues_[slot_of(operation.number)] = Time::max();
   Completion done = std::move(operation.done);
   operation.done = std::monostate();
   operation.state = Operation::State::kFree;
@@ -165,7 +180,7 @@ Completion Dispatcher::release(Operation& operation) {
   operation.birth.reset();
   operation.attempt = 0;
   operation.node = operation.avoid = operation.target = kNoNode;
-  operation.hops = operation.pauses = operation.moves = 0;
+  operation.hops = operation.pauses = operation.moves = operation.open_copies = 0;
   operation.has_relay_failed = false;
   operation.maybe_executed = false;
   operation.last_error.reset();
@@ -173,8 +188,11 @@ Completion Dispatcher::release(Operation& operation) {
 }
 
 Operation* Dispatcher::find(uint64_t id) {
-  const uint64_t number = id >> kAttemptBits;
-  const size_t slot = number & (kSlotsMax - 1);
+  return find_number(id >> kAttemptBits);
+}
+
+Operation* Dispatcher::find_number(uint64_t number) {
+  const size_t slot = slot_of(number);
   if (slot >= operations_.size()) return nullptr;
   Operation& operation = *operations_[slot];
   if (operation.state == Operation::State::kFree || operation.number != number) return nullptr;
@@ -232,7 +250,8 @@ void Dispatcher::ask(Request request, Callback<void(Result<Reply>)> done) {
   if (request.kind == kInvalidCall && !request.value.empty())
     return reject(std::move(done), Error(ErrorCode::kInvalid, std::move(request.value)));
   Operation* operation = admit(wire::RequestKind(request.kind), request.key, request.timeout,
-                               std::move(done), request.value.size() + request.body.size());
+                               std::move(done), request.value.size() + request.body.size(),
+                               request.waits);
   if (!operation) return;
   if (request.of_a_bucket) operation->position = partition::positions_of_space(request.key).start;
   operation->is_write = request.writes;
@@ -243,10 +262,6 @@ void Dispatcher::ask(Request request, Callback<void(Result<Reply>)> done) {
   operation->limit = request.limit;
   operation->at = request.at;
   operation->age = request.age;
-  operation->patience = options_.attempt_timeout + request.waits;
-  if (operation->kind == slow_commit_.kind && host_.clock->now() < slow_commit_.until)
-    operation->patience = std::max(operation->patience, slow_commit_.attempt_timeout);
-  operation->deadline = operation->deadline + request.waits;
   dispatch(*operation);
 }
 
@@ -419,6 +434,11 @@ void Dispatcher::transmit(Operation& operation, Session& session) {
     return pause(operation);
   }
   const Time now = host_.clock->now();
+  if (now >= operation.last_send()) {  // C11
+    if (operation.state == Operation::State::kHeld) operation.last_error = no_credit();
+    return operation.open_copies > 0 ? pause_until(operation, Time::max()) : end_now(operation);
+  }
+  if (operation.needs_credit() && !session.credit.has_room()) return hold(operation, session);
   if (operation.writes() && !operation.birth) {
     if (now - watermark_at_ > kWatermarkAgeMax) {
       SOMETIMES(idle_client_asks_for_a_watermark);
@@ -430,12 +450,10 @@ void Dispatcher::transmit(Operation& operation, Session& session) {
     operation.sequence = ++last_sequence_;
   }
   ++operation.attempt;
-  // An eighth is kept for the answer's way back.
-  const Duration left = std::min(operation.deadline - now, operation.patience) * 7 / 8;
   // Another process may write what this one only reads, so such reads may take anybody's turn.
   const uint64_t client = last_sequence_ > 0 ? client_id_ : 0;
   const ByteView request = encode_request(builder_, operation, request_id(operation), client,
-                                          watermark_, heard_, left, options_.ephemeral,
+                                          watermark_, heard_, now, options_.ephemeral,
                                           options_.inspects);
   if (Result<> sent = session.send(request); !sent) {
     SOMETIMES(client_send_refused);
@@ -444,8 +462,9 @@ void Dispatcher::transmit(Operation& operation, Session& session) {
   }
   operation.state = Operation::State::kSent;
   operation.sent_at = now;
-  arm(operation, now + std::min(operation.patience,
-                                session.is_responsive() ? options_.attempt_timeout : kRecheck));
+  operation.credit =
+      operation.needs_credit() ? session.credit.spend(request.size()) : Credit::Spent();
+  arm(operation, now + (session.is_responsive() ? options_.attempt_timeout : kRecheck));
 }
 
 void Dispatcher::elsewhere(Operation& operation) {
@@ -469,8 +488,8 @@ void Dispatcher::pause_until(Operation& operation, Time due) {
 
 void Dispatcher::end_now(Operation& operation) {
   operation.state = Operation::State::kPaused;
-  operation.deadline = host_.clock->now();
-  arm(operation, operation.deadline);
+  operation.deadline = {host_.clock->now(), Duration()};
+  arm(operation, operation.deadline.end());
 }
 
 Error Dispatcher::unreachable(const Session& session, const Error& reason) {
@@ -480,6 +499,7 @@ Error Dispatcher::unreachable(const Session& session, const Error& reason) {
 
 void Dispatcher::scatter(Session& session, const Error& reason) {
   routes_.forget_node(session.index());
+  session.held.clear();
   const bool has_only_incompatible_nodes =
       std::ranges::all_of(sessions_, &Session::is_incompatible);
   for (const auto& slot : operations_) {
@@ -487,7 +507,8 @@ void Dispatcher::scatter(Session& session, const Error& reason) {
     if (operation.node != session.index()) continue;
     if (operation.state == Operation::State::kSent) {
       if (operation.writes()) operation.maybe_executed = true;
-    } else if (operation.state != Operation::State::kQueued) {
+    } else if (operation.state != Operation::State::kQueued &&
+               operation.state != Operation::State::kHeld) {
       continue;
     }
     // A node that refuses the handshake says more about the cause than an endpoint where none runs.
@@ -529,6 +550,8 @@ void Dispatcher::on_members(Session&, const wire::Hello& hello) {
 
 void Dispatcher::on_pong(Session& session, Watermark watermark) {
   advance(watermark.value());
+  session.credit.return_all();
+  send_held(session);
   for (const auto& operation : operations_)
     if (operation->state == Operation::State::kQueued && operation->node == session.index())
       transmit(*operation, session);
@@ -579,19 +602,18 @@ void Dispatcher::on_response(Session& session, const wire::Response& response) {
   const bool current = operation->state == Operation::State::kSent &&
                        operation->node == session.index() &&
                        request_id(*operation) == response.id();
+  if (current) return_credit(*operation, session, response);
+  const auto code = static_cast<ErrorCode>(response.error());
   if (operation->asks_a_node() && session.index() != operation->target) {
     if (!current) return;
-    const auto code = static_cast<ErrorCode>(response.error());
     if (code != ErrorCode::kOk && may_retry(code) != Retry::kNever)
       return on_target_failed(*operation);
   }
-  if (response.error() != 0) {
-    // An earlier attempt's "no" proves nothing about the present one.
-    if (current) attempt_failed(*operation, response, learned);
-    return;
-  }
+  if (code != ErrorCode::kOk)
+    return current ? attempt_failed(*operation, response, learned)
+                   : earlier_copy_ended(*operation, refuses_copy(code));
   // Another attempt may still change a provisional answer.
-  if (!current && response.provisional()) return;
+  if (!current && response.provisional()) return earlier_copy_ended(*operation, /*is_refused=*/true);
   if (!well_formed(operation->kind, response)) {
     const Error reason(ErrorCode::kDamaged, "the response is malformed");
     session.drop();
@@ -602,16 +624,17 @@ void Dispatcher::on_response(Session& session, const wire::Response& response) {
   complete_with_response(release(*operation), response);
 }
 
-// A node ends a request when the attempt's time is over. So after an attempt that has used its time
-// the next gets twice as much, or a slow request could never finish.
-void Dispatcher::lengthen_attempts(Operation& operation, Time now) {
-  constexpr uint8_t kCommit = uint8_t(wire::RequestKind::Commit);
-  constexpr Duration kRemembered = Duration::seconds(30);
-  if (now - operation.sent_at < operation.patience * 3 / 4) return;
-  operation.patience = operation.patience * 2;
-  // A commit that ran out of time is aborted, and its transaction begins again with a new request.
-  if (operation.kind == wire::RequestKind(kCommit))
-    slow_commit_ = {operation.kind, operation.patience, now + kRemembered};
+void Dispatcher::leave_copy_open(Operation& operation) {
+  if (operation.writes()) ++operation.open_copies;
+}
+
+void Dispatcher::earlier_copy_ended(Operation& operation, bool is_refused) {
+  if (operation.open_copies == 0) return;
+  --operation.open_copies;
+  operation.maybe_executed |= !is_refused;
+  const Time now = host_.clock->now();
+  if (operation.state == Operation::State::kPaused && now >= operation.deadline.end_of_wait())
+    arm(operation, now);
 }
 
 void Dispatcher::attempt_failed(Operation& operation, const wire::Response& response,
@@ -620,21 +643,25 @@ void Dispatcher::attempt_failed(Operation& operation, const wire::Response& resp
   std::string text = response.text() ? response.text()->str() : std::string(name_of(code));
   const Reason reason = reason_or_of_text(Reason{response.reason()}, text);
   if (text.size() > kErrorTextBytesMax) text.resize(kErrorTextBytesMax);
-  if (reason == Reason::kStoreLost) operation.maybe_executed = false;
+  if (reason == Reason::kStoreLost) {
+    operation.maybe_executed = false;
+    operation.open_copies = 0;
+    renumber(operation, slot_of(operation.number));
+  }
   const Next next = judge(operation, code);
   if (next == Next::kFinish || operation.asks_a_node()) {
     const bool known = response.error() <= static_cast<uint8_t>(ErrorCode::kDenied);
     // Only the refusal that is stored under the id speaks for the other attempts too.
-    Error error = operation.maybe_executed && !response.replayed()
+    Error error = operation.is_in_doubt() && !response.replayed()
                       ? Error(ErrorCode::kUnknown, reason,
                               text + "; it may have happened: read before writing again")
                       : Error(known ? code : ErrorCode::kInvalid, reason, std::move(text));
     return complete_with_error(release(operation), error);
   }
   operation.last_error = Error(code, reason, std::move(text));
-  lengthen_attempts(operation, host_.clock->now());
-  if (reason == Reason::kQueueTimeout && did_it_happen(code) == Happened::kNo && operation.writes())
-    return queue_again(operation, Timestamp(response.age()));
+  // The node is healthy, and the age keeps the write's place in the queue.
+  const bool has_queued = reason == Reason::kQueueTimeout && refuses_copy(code) && operation.writes();
+  if (has_queued && !operation.age) operation.age = Timestamp(response.age());
   if (next == Next::kRefresh) {
     const bool advanced = watermark_ > *operation.birth;
     operation.birth.reset();
@@ -642,7 +669,7 @@ void Dispatcher::attempt_failed(Operation& operation, const wire::Response& resp
     if (!advanced || ++operation.hops > kHopsMax) return pause(operation);
     return dispatch(operation);
   }
-  if (next == Next::kPause) {
+  if (next == Next::kPause || has_queued) {
     operation.avoid = kNoNode;
     return pause(operation);
   }
@@ -652,22 +679,10 @@ void Dispatcher::attempt_failed(Operation& operation, const wire::Response& resp
   pause(operation);
 }
 
-void Dispatcher::queue_again(Operation& operation, Timestamp age) {
-  const Time now = host_.clock->now();
-  if (!operation.age) operation.age = age;
-  operation.avoid = kNoNode;
-  // After an attempt with an unknown outcome, only another one can give the result.
-  if (!operation.maybe_executed &&
-      operation.deadline - now < std::min(kQueueAgainMin, options_.attempt_timeout / 2))
-    operation.deadline = now;
-  pause_until(operation, now);
-}
-
 // --- time ------------------------------------------------------------------------------------
 
 void Dispatcher::arm(Operation& operation, Time due) {
-  operation.due = std::min(due, operation.deadline);
-  wake_at(operation.due);
+  wake_at(dues_[slot_of(operation.number)] = std::min(due, operation.deadline.end()));
 }
 
 void Dispatcher::wake_at(Time due) {
@@ -679,7 +694,8 @@ void Dispatcher::wake_at(Time due) {
 
 std::optional<Error> Dispatcher::on_due(Operation& operation) {
   const Time now = host_.clock->now();
-  if (now >= operation.deadline) {
+  if (now >= operation.deadline.end()) {
+    if (operation.state == Operation::State::kHeld) operation.last_error = no_credit();
     if (operation.state == Operation::State::kQueued && operation.node == home_)
       home_ = (home_ + 1) % sessions_.size();
     if (operation.last_error && operation.last_error->code == ErrorCode::kWrongCluster)
@@ -699,6 +715,7 @@ std::optional<Error> Dispatcher::on_due(Operation& operation) {
     case Operation::State::kFree: UNREACHABLE("a free operation is never due");
     case Operation::State::kPaused: dispatch(operation); return std::nullopt;
     case Operation::State::kQueued:
+    case Operation::State::kHeld:
       operation.avoid = kNoNode;
       dispatch(operation);
       return std::nullopt;
@@ -706,17 +723,21 @@ std::optional<Error> Dispatcher::on_due(Operation& operation) {
   }
   if (wants_to_move(operation) && move_away(operation)) return std::nullopt;
   Session& session = *sessions_[operation.node];
-  if (now - operation.sent_at < operation.patience && session.ready()) {
+  // C12. Answers to earlier requests are progress, until one to a later request has come.
+  const Time progress_at =
+      std::max({operation.sent_at, session.slow_frame_at(),
+                session.credit.is_taken(operation.credit) ? Time() : session.credit_returned_at});
+  if (now - progress_at < operation.copy_after && session.ready()) {
     session.await();
     const Duration interval = wants_to_move(operation) ? kRecheck : options_.attempt_timeout;
-    arm(operation, std::min(now + interval, operation.sent_at + operation.patience));
+    arm(operation, std::min(now + interval, progress_at + operation.copy_after));
     return std::nullopt;
   }
   SOMETIMES(client_attempt_timed_out);
-  lengthen_attempts(operation, now);
-  if (operation.writes()) operation.maybe_executed = true;
+  leave_copy_open(operation);
+  operation.copy_after = operation.copy_after * 2;
   operation.last_error =
-      Error(ErrorCode::kUnavailable, to_string(session.address()) + ": no answer within the attempt's time");
+      Error(ErrorCode::kUnavailable, to_string(session.address()) + ": no answer so far");
   routes_.forget(operation.position);
   elsewhere(operation);
   return std::nullopt;
@@ -726,19 +747,18 @@ void Dispatcher::on_timer() {
   timer_ = 0;
   const Time now = host_.clock->now();
   const std::shared_ptr<bool> alive = alive_;
-  for (size_t slot = 0; slot < operations_.size(); ++slot) {
+  for (size_t slot = 0; slot < dues_.size(); ++slot) {
+    if (dues_[slot] > now) continue;
     Operation& operation = *operations_[slot];
-    if (operation.state == Operation::State::kFree || operation.due > now) continue;
     std::optional<Error> error = on_due(operation);
     if (!error) continue;
     complete_with_error(release(operation), *error);
     if (!*alive) return;
   }
-  Time next = Time::max();
-  for (const auto& operation : operations_) {
-    if (operation->state != Operation::State::kFree) next = std::min(next, operation->due);
-  }
-  if (next != Time::max()) wake_at(std::max(next, now + kTimerGrain));
+  if (active_ == 0) return;
+  host_.clock->cancel(std::exchange(timer_, 0));
+  const Duration grain = std::max(kTimerGrain, kTimerGrainPerSlot * static_cast<int64_t>(dues_.size()));
+  wake_at(std::max(std::ranges::min(dues_), now + grain));
 }
 
 }  // namespace kahuna::client

@@ -2,7 +2,7 @@
 // rules that move an operation from one attempt to the next.
 //
 // 1. `active_` operations are in use, at most in_flight_max (C5); slots are reused, never shrunk.
-// 2. One timer serves all operations: armed no later than the earliest `due`, and re-armed when it
+// 2. One timer serves all operations: armed no later than the earliest of `dues_`, and re-armed when it
 //    runs, at most once a millisecond. An idle client arms nothing.
 // 3. A user's callback is the last thing an entry point does, or is followed by a check of
 // `alive_`:
@@ -66,12 +66,15 @@ class Dispatcher final : public Client, public Session::Owner {
 
   // A fresh operation, or null after a refusal was posted to `done`.
   Operation* admit(wire::RequestKind kind, std::string_view key, std::optional<Duration> timeout,
-                   Completion done, size_t extra_bytes = 0);
+                   Completion done, size_t extra_bytes = 0, Duration waits = {});
   void ask_node(const Address& endpoint, wire::RequestKind kind, std::string_view key,
                 Callback<void(Result<std::string>)> done);
   void reject(Completion done, Error error);
   // The operation a request id names, when it is still in use; null otherwise.
   Operation* find(uint64_t request_id);
+  Operation* find_number(uint64_t number);
+  // Answers to its earlier copies no longer find the operation.
+  void renumber(Operation& operation, size_t slot);
   // Frees the slot and hands out the callback.
   Completion release(Operation& operation);
 
@@ -85,10 +88,17 @@ class Dispatcher final : public Client, public Session::Owner {
   void end_now(Operation& operation);
   // Every operation on the session goes elsewhere; those that were sent have an unknown outcome.
   void scatter(Session& session, const Error& reason);
-  void lengthen_attempts(Operation& operation, Time now);
   void attempt_failed(Operation& operation, const wire::Response& response, bool route_learned);
-  // After Reason::kQueueTimeout: sends the write again in its place, or ends it without effect.
-  void queue_again(Operation& operation, Timestamp age);
+  void earlier_copy_ended(Operation& operation, bool is_refused);
+  // The present attempt goes on, and the next one sends another copy.
+  static void leave_copy_open(Operation& operation);
+
+  // The wait for credit (dispatcher_credit.cc).
+  void hold(Operation& operation, Session& session);
+  // Null: none waits.
+  Operation* take_held(Session& session);
+  void send_held(Session& session);
+  void return_credit(const Operation& operation, Session& session, const wire::Response& response);
 
   static Error unreachable(const Session& session, const Error& reason);
 
@@ -139,15 +149,11 @@ class Dispatcher final : public Client, public Session::Owner {
   Timestamp heard_;  // the highest version seen
   const std::shared_ptr<ClusterId> cluster_ =
       options_.cluster ? options_.cluster : std::make_shared<ClusterId>();
-  struct {
-    wire::RequestKind kind = wire::RequestKind::None;
-    Duration attempt_timeout;
-    Time until;
-  } slow_commit_;  // lengthen_attempts()
   std::optional<Time> replaced_since_;  // only nodes of another cluster have answered since then
   bool closed_ = false;
 
   std::vector<std::unique_ptr<Operation>> operations_;
+  std::vector<Time> dues_;  // by slot: when to look at it again; never after its deadline
   std::vector<uint32_t> free_slots_;
   size_t active_ = 0;
 

@@ -139,7 +139,9 @@ bool Dispatcher::wants_to_move(const Operation& operation) const {
 
 void Dispatcher::on_session_silent() {
   for (const auto& operation : operations_)
-    if (wants_to_move(*operation)) arm(*operation, host_.clock->now());
+    if (wants_to_move(*operation) || (operation->state == Operation::State::kHeld &&
+                                      !sessions_[operation->node]->is_responsive()))
+      arm(*operation, host_.clock->now());
 }
 
 bool Dispatcher::move_away(Operation& operation) {
@@ -151,7 +153,7 @@ bool Dispatcher::move_away(Operation& operation) {
   if (!session.is_responsive()) return false;
   SOMETIMES(client_leaves_a_silent_node);
   ++operation.moves;
-  operation.maybe_executed |= operation.writes();
+  leave_copy_open(operation);
   operation.node = node;
   transmit(operation, session);
   return true;
@@ -167,7 +169,7 @@ size_t Dispatcher::pick_for_target(Operation& operation) {
   const Duration waited = now - target.opened_at();
   const bool is_slow = (target.state() == Session::State::kConnecting ||
                         (target.state() == Session::State::kGreeting &&
-                         (target.connect_error() || waited >= operation.deadline - now))) &&
+                         (target.connect_error() || waited >= operation.deadline.end() - now))) &&
                        waited >= kConnectAlone;
   const bool has_failed = operation.last_error && target.connect_error();
   operation.value.clear();

@@ -15,6 +15,23 @@ void complete_with_error(Completion done, const Error& error) {
       done);
 }
 
+bool is_urgent(wire::RequestKind kind) {
+  using enum wire::RequestKind;
+  return kind == LockRenew || kind == Unlock || kind == LeaseRenew || kind == LeaseRevoke ||
+         kind == TxnUnlock || kind == Watch;
+}
+
+// A release must not overtake the request for its lock, and a claim may be a renewal.
+bool Operation::needs_credit() const {
+  using enum wire::RequestKind;
+  return !is_urgent(kind) && kind != Lock && kind != TxnLock && kind != TxnClaim && !asks_a_node();
+}
+
+bool refuses_copy(ErrorCode code) {
+  return code == ErrorCode::kTooOld ||
+         (code <= ErrorCode::kDenied && did_it_happen(code) == Happened::kNo);
+}
+
 Next judge(Operation& operation, ErrorCode code) {
   switch (code) {
     case ErrorCode::kNotLeader:
@@ -28,7 +45,7 @@ Next judge(Operation& operation, ErrorCode code) {
       if (operation.writes()) operation.maybe_executed = true;
       return Next::kPauseElsewhere;
     case ErrorCode::kTooOld:
-      if (operation.maybe_executed) {
+      if (operation.is_in_doubt()) {
         SOMETIMES(client_too_old_after_unknown);
         return Next::kFinish;
       }
@@ -58,7 +75,7 @@ Error give_up(const Operation& operation, ErrorCode code, std::string_view why, 
   std::string text(why);
   if (operation.last_error) text += "; last: " + operation.last_error->text;
   if (operation.writes() &&
-      (operation.maybe_executed || operation.state == Operation::State::kSent)) {
+      (operation.is_in_doubt() || operation.state == Operation::State::kSent)) {
     // That reason promises that nothing was done.
     if (reason == Reason::kQueueTimeout) reason = Reason::kNone;
     return Error(ErrorCode::kUnknown, reason,

@@ -88,7 +88,7 @@ static wire::RequestKind ephemeral_kind(const Operation& operation) {
 
 ByteView encode_request(flatbuffers::FlatBufferBuilder& builder, const Operation& operation,
                         uint64_t id, uint64_t client, Watermark watermark, Timestamp heard,
-                        Duration time_left, bool ephemeral, bool inspects) {
+                        Time now, bool ephemeral, bool inspects) {
   builder.Clear();
   const auto key = put_bytes(builder, operation.key);
   const auto value = put_bytes(builder, operation.value);
@@ -105,8 +105,15 @@ ByteView encode_request(flatbuffers::FlatBufferBuilder& builder, const Operation
   request.add_heard(heard.value());
   if (operation.at != kLatest) request.add_at(operation.at.value());
   request.add_age(operation.age.value());
-  request.add_again(operation.maybe_executed);
-  request.add_timeout_us(static_cast<uint64_t>(std::max<int64_t>(time_left.micros(), 1)));
+  request.add_again(operation.is_in_doubt());
+  // The node's waits end with the client's. Half of the margin is for work that has begun by then, and
+  // the other half for the answer's way back.
+  Duration left = operation.deadline.end() - now;
+  if (operation.asks_a_node()) left = std::min(left, operation.copy_after);
+  const Duration way_back = std::min(operation.deadline.margin(), left) / 2;
+  request.add_timeout_us(static_cast<uint64_t>(std::max<int64_t>((left - way_back).micros(), 1)));
+  if (left > operation.deadline.margin())
+    request.add_margin_us(static_cast<uint32_t>(way_back.micros()));
   if (operation.writes()) {
     request.add_client(client);
     request.add_sequence(operation.sequence);

@@ -27,10 +27,10 @@ inline std::string_view bucket_meant(std::string_view bucket, std::string_view k
 }
 
 // Finishes `builder` (cleared first) with the request of the present attempt; valid until its next
-// use. `id` is echoed by the server; `time_left` is what the server is given.
+// use. `id` is echoed by the server; the server gets what is left of the deadline at `now`.
 ByteView encode_request(flatbuffers::FlatBufferBuilder& builder, const Operation& operation,
                         uint64_t id, uint64_t client, Watermark watermark, Timestamp heard,
-                        Duration time_left, bool ephemeral, bool inspects);
+                        Time now, bool ephemeral, bool inspects);
 
 // True when a response without an error has the shape that an answer to `kind` must have.
 bool well_formed(wire::RequestKind kind, const wire::Response& response);

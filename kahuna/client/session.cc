@@ -45,6 +45,8 @@ Session::~Session() {
 void Session::enter(State state) {
   state_ = state;
   awaits_watermark_ = false;
+  slow_frame_ = {};
+  credit.return_all();
   silence_.reset(connect_time_);
   since_ = host_.clock->now();
 }
@@ -132,8 +134,7 @@ void Session::lose(const Error& reason) {
 Result<> Session::send(ByteView request) {
   CHECK_EQ(state_, State::kReady);
   Result<> sent = connection_->send(codec::FrameKind::kRequest, request);
-  liveness_.on_use();
-  silence_.on_request();
+  expect_answer();
   return sent;
 }
 
@@ -141,11 +142,27 @@ void Session::ask_for_watermark() {
   CHECK_EQ(state_, State::kReady);
   if (!awaits_watermark_)
     awaits_watermark_ = connection_->send(codec::FrameKind::kPing, {}).has_value();
+  expect_answer();
+}
+
+void Session::expect_answer() {
   liveness_.on_use();
   silence_.on_request();
 }
 
+void Session::on_partial_frame(codec::FrameConnection&) {
+  if (slow_frame_.on_part(host_.clock->now())) on_slow_frame();
+}
+
+void Session::on_slow_frame() {
+  slow_frame_at_ = host_.clock->now();
+  liveness_.on_heard();
+  silence_.on_slow_frame();
+}
+
 void Session::on_frame(codec::FrameConnection&, codec::FrameKind kind, ByteView payload) {
+  slow_frame_.on_frame(host_.clock->now());
+  if (kind == codec::FrameKind::kPong && codec::says_receiving(payload)) return on_slow_frame();
   liveness_.on_heard();
   kind == codec::FrameKind::kPong ? silence_.on_pong() : silence_.on_heard();
   if (state_ == State::kGreeting && kind == codec::FrameKind::kHello) return on_hello(payload);

@@ -11,12 +11,15 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <memory>
 
 #include "kahuna/client/client.h"
+#include "kahuna/client/credit.h"
 #include "net/codec/frame.h"
 #include "net/codec/liveness.h"
 #include "net/codec/silence.h"
+#include "net/codec/slow_frame.h"
 #include "runtime/host.h"
 #include "runtime/ids.h"
 #include "schemas/wire_generated.h"
@@ -62,6 +65,8 @@ class Session final : public codec::FrameConnection::Owner {
   void ask_for_watermark();
   // Something is awaited of it still.
   void await() { liveness_.on_use(); }
+  // A ping follows if nothing arrives soon.
+  void expect_answer();
 
   State state() const { return state_; }
   bool ready() const { return state_ == State::kReady; }
@@ -82,10 +87,19 @@ class Session final : public codec::FrameConnection::Owner {
   Time since() const { return since_; }
   Time retry_at() const { return retry_at_; }
   bool resting(Time now) const { return state_ == State::kIdle && now < retry_at_; }
+  // When the bytes of a slow frame have last moved, in either direction.
+  Time slow_frame_at() const { return slow_frame_at_; }
+
+  // These are the owner's.
+  Credit credit;
+  Time credit_returned_at;
+  std::deque<uint64_t> held;  // Operation::number of those that wait for credit; some may have ended
 
  private:
   void on_frame(codec::FrameConnection& connection, codec::FrameKind kind,
                 ByteView payload) override;
+  void on_partial_frame(codec::FrameConnection& connection) override;
+  void on_slow_frame();
   void on_disconnect(codec::FrameConnection& connection, Error reason) override;
 
   void connected(Result<std::unique_ptr<Stream>> stream);
@@ -111,6 +125,8 @@ class Session final : public codec::FrameConnection::Owner {
   std::unique_ptr<codec::FrameConnection> connection_;
   codec::Liveness liveness_;  // while ready
   codec::Silence silence_;    // likewise
+  codec::SlowFrame slow_frame_;
+  Time slow_frame_at_;
   std::optional<Error> connect_error_;
   TimerId greeting_timer_ = 0;
   uint32_t failures_ = 0;  // in a row, since it was last ready

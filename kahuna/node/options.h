@@ -3,11 +3,11 @@
 
 #include "kahuna/engine/engine.h"
 #include "kahuna/node/api/disk_health.h"
+#include "kahuna/node/assembly/options.h"
 #include "kahuna/node/balancer/options.h"
 #include "kahuna/node/operations/options.h"
 #include "kahuna/node/peers/options.h"
 #include "kahuna/node/replica/options.h"
-#include "kahuna/node/assembly/options.h"
 
 namespace kahuna::node {
 

@@ -229,6 +229,7 @@ void FrameConnection::on_data(ByteView bytes) {
   if (!*alive) return;
   if (!sound) return disconnect(std::move(sound.error()));
   if (reader_.buffered() > 0 || reader_.charge.bytes() > 0) check_progress_later();
+  if (reader_.buffered() > 0 && stream_) owner_.on_partial_frame(*this);
 }
 
 void FrameConnection::on_writable() {

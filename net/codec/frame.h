@@ -27,7 +27,7 @@ enum class FrameKind : uint16_t {
   kResponse = 3,  // schemas/wire.fbs Response
   kPeer = 4,      // schemas/wire.fbs PeerBatch, node to node
   kPing = 5,      // empty; by the side that dialed, once greeted (liveness.h)
-  kPong = 6,      // empty; the answer, at once
+  kPong = 6,      // the answer, at once; to a client with the node's watermark. See also slow_frame.h
   kRelay = 7,     // first frame, node to node, and its empty answer (kahuna/node/transport/relays.h)
 };
 
@@ -104,6 +104,8 @@ class FrameConnection final : public StreamHandler {
     virtual ~Owner() = default;
     // May destroy the connection.
     virtual void on_frame(FrameConnection& connection, FrameKind kind, ByteView payload) = 0;
+    // Bytes have arrived that complete no frame yet. Must not destroy the connection.
+    virtual void on_partial_frame(FrameConnection& /*connection*/) {}
     // Last event; the connection is dead. May destroy it.
     virtual void on_disconnect(FrameConnection& connection, Error reason) = 0;
   };

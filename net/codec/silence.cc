@@ -28,6 +28,11 @@ void Silence::on_heard() {
   if (std::exchange(state_, State::kAnswering) != State::kAnswering) check_later();
 }
 
+void Silence::on_slow_frame() {
+  on_heard();
+  ping_due_ = clock_.now() + kQuietOnSlowLink;
+}
+
 void Silence::on_pong() {
   on_heard();
   ping_due_ = clock_.now() + kQuietAfterPong;

@@ -22,6 +22,7 @@ class Silence {
   static constexpr Duration kWait = Duration::millis(50);
   static constexpr Duration kQuiet = Duration::millis(300);
   static constexpr Duration kQuietAfterPong = Duration::millis(500);  // paces long polls
+  static constexpr Duration kQuietOnSlowLink = Duration::seconds(1);
   static constexpr Duration kPingTimeout = Duration::millis(150);
   static constexpr Duration kRoundTripOldAfter = Duration::seconds(5);
   static constexpr Duration kOldRoundTripMax = Duration::millis(200);
@@ -40,6 +41,8 @@ class Silence {
   void on_request();
   void on_heard();
   void on_pong();
+  // Bytes of a slow frame have moved (slow_frame.h). A lost packet stalls such a link for long.
+  void on_slow_frame();
   bool is_silent() const { return state_ == State::kSilent; }
 
  private:

@@ -401,7 +401,7 @@ void client_claims_to_forward(Stage& s) {
     flatbuffers::FlatBufferBuilder builder;
     const node::Request request{.command = {.kind = node::kStatusRequest}, .forwarded = true};
     (void)handshake->connection->send(codec::FrameKind::kRequest,
-                                      node::encode(request, 1, {}, builder));
+                                      node::encode(request, 1, {}, {}, builder));
   });
   s.must(
       "the client loses its connection", [&] { return handshake->is_closed; },

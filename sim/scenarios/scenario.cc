@@ -477,7 +477,7 @@ std::vector<Scenario> scenarios() {
     all.insert(all.end(), part.begin(), part.end());
   for (auto part : {link_scenarios(), silence_scenarios(), redis_scenarios(), sentinel_scenarios(), order_scenarios(), operator_scenarios(),
                     round_trip_scenarios(), redis_queue_scenarios(), gathering_scenarios(), shared_journal_scenarios(),
-                    sharing_scenarios(), ephemeral_scenarios()})
+                    sharing_scenarios(), request_scenarios(), ephemeral_scenarios()})
     all.insert(all.end(), part.begin(), part.end());
   std::ranges::sort(all, {}, &Scenario::name);
   return all;

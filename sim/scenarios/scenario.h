@@ -389,6 +389,7 @@ std::span<const Scenario> redis_queue_scenarios();
 std::span<const Scenario> sentinel_scenarios();
 std::span<const Scenario> operator_scenarios();
 std::span<const Scenario> sharing_scenarios();
+std::span<const Scenario> request_scenarios();
 std::span<const Scenario> learners_scenarios();
 std::span<const Scenario> slow_scenarios();
 std::span<const Scenario> journal_scenarios();

@@ -20,28 +20,31 @@ struct Flood {
   size_t clients = 1;  // from kGreedyClient on
   bool is_over = false;
   uint64_t done = 0, refused = 0, unknown = 0;
+
+  void count(const Result<client::WriteReply>& written) {
+    if (written) {
+      ++done;
+    } else {
+      ++(written.error().code == ErrorCode::kUnknown ? unknown : refused);
+    }
+  }
 };
 
 // Each caller writes one value after the other.
 void begin_flood(OwnClients& clients, const std::shared_ptr<Flood>& flood) {
   for (size_t caller = 0; caller < flood->callers; ++caller)
-    clients.start(
-        kGreedyClient + (caller % flood->clients),
-        [flood, caller](Suspend s, Host&, client::Client& client) {
-          const std::string value(flood->value_bytes, 'v');
-          while (!flood->is_over) {
-            const auto written = await<Result<client::WriteReply>>(s, [&](auto done) {
-              client.set(fmt::format("flood/{}", caller % 8), value, {.timeout = flood->timeout},
-                         std::move(done));
-            });
-            if (written) {
-              ++flood->done;
-            } else {
-              ++(written.error().code == ErrorCode::kUnknown ? flood->unknown : flood->refused);
-            }
-          }
-          return Result<std::string>("");
-        });
+    clients.start(kGreedyClient + (caller % flood->clients),
+                  [flood, caller](Suspend s, Host&, client::Client& client) {
+                    const std::string value(flood->value_bytes, 'v');
+                    while (!flood->is_over) {
+                      const auto written = await<Result<client::WriteReply>>(s, [&](auto done) {
+                        client.set(fmt::format("flood/{}", caller % 8), value,
+                                   {.timeout = flood->timeout}, std::move(done));
+                      });
+                      flood->count(written);
+                    }
+                    return Result<std::string>("");
+                  });
 }
 
 Result<client::Grant> take_lock(Suspend s, client::Client& client, std::string_view name) {
@@ -139,7 +142,7 @@ void a_flooding_client_keeps_its_lock(Stage& s) {
   s.measured(fmt::format("the longest renewal takes {} ms; writes: {} done, {} refused, {} unknown",
                          ***renewed, flood->done, flood->refused, flood->unknown));
   s.must("no renewal waits behind the backlog", std::stoi(***renewed) < 500);
-  s.must("few writes end unknown", flood->unknown * 10 <= flood->done);
+  s.must("no write ends unknown", flood->unknown == 0);
 }
 
 void replies_stay_within_their_share(Stage& s) {
@@ -159,6 +162,45 @@ void replies_stay_within_their_share(Stage& s) {
   s.must("the flood is slowed to the share", recent <= 16'000);
   s.must("old replies make room for it", recent >= 6'000);
   s.must("none of its writes fails", flood->refused + flood->unknown == 0);
+}
+
+// Offers `per_second` writes for that time, whether or not the earlier ones have ended.
+void offer(Stage& stage, OwnClients& clients, const std::shared_ptr<Flood>& flood,
+           int64_t per_second, Duration time) {
+  const auto offered = clients.start(kGreedyClient, [=](Suspend s, Host& host, auto& client) {
+    const std::string value(flood->value_bytes, 'v');
+    const Time began = host.clock->now();
+    for (int64_t i = 0; i < per_second * time.millis() / 1000; ++i) {
+      s.sleep_until(began + (Duration::seconds(i) / per_second));
+      client.set(fmt::format("flood/{}", i % 8), value, {.timeout = flood->timeout},
+                 [flood](const Result<client::WriteReply>& written) { flood->count(written); });
+    }
+    return Result<std::string>("");
+  });
+  stage.prove("all writes are offered", clients.succeeds(offered));
+}
+
+void overload_leaves_no_outcome_unknown(Stage& s) {
+  constexpr int64_t kSeconds = 2;
+  const Flood shape{.callers = 64, .value_bytes = 20'000, .timeout = Duration::seconds(1)};
+  const size_t leader = s.settle();
+  OwnClients clients(s, {leader, leader});
+  const auto peak = std::make_shared<Flood>(shape), overload = std::make_shared<Flood>(shape);
+  begin_flood(clients, peak);
+  s.run(Duration::seconds(kSeconds));
+  peak->is_over = true;
+  const uint64_t at_peak = peak->done;
+  s.run(shape.timeout);
+  offer(s, clients, overload, 3 * static_cast<int64_t>(at_peak) / kSeconds,
+        Duration::seconds(kSeconds));
+  const uint64_t beyond_peak = overload->done;
+  s.run(shape.timeout);
+  s.measured(
+      fmt::format("{} writes at the peak; at three times its rate {}, {} refused, {} unknown",
+                  at_peak, beyond_peak, overload->refused, overload->unknown));
+  s.prove("the cluster is overloaded", overload->refused > 0);
+  s.must("three quarters of the peak succeed", 4 * beyond_peak >= 3 * at_peak);
+  s.must("no outcome is unknown", overload->unknown == 0);
 }
 
 // The old disk is the bottleneck, and no lowered limit refuses the flood.
@@ -185,6 +227,8 @@ constexpr std::array kSharingScenarios{
              kPoolCluster, "", a_pool_leaves_room_for_locks},
     Scenario{"share-own-flood", "renewals overtake the backlog of their own connection",
              kSharedCluster, "", a_flooding_client_keeps_its_lock},
+    Scenario{"share-overload", "three times the peak rate leaves no outcome unknown", kPoolCluster,
+             "", overload_leaves_no_outcome_unknown},
     Scenario{"share-replies", "a flood of small writes is slowed to the memory for replies",
              "nodes=3,groups=1,rate=0,loops=1,loops-vary=off,engine=memory,small-window=off,"
              "sessions-spare=0,requests-max=65536,disk.kind=fast,disk.tail_per_million=0,"

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
 #include <functional>
 #include <map>
 #include <set>
@@ -563,42 +564,98 @@ TEST_F(ClientTest, ALateAnswerOfAnEarlierAttemptCounts) {
   EXPECT_EQ((**done)->revision, Revision(7));
 }
 
-TEST_F(ClientTest, GivesASlowRequestMoreTimeInTheNextAttempt) {
-  Options options;
-  options.attempt_timeout = 800_ms;
-  start({at(1)}, options);
-  node(1).script = [](const Asked&) -> std::optional<Told> { return std::nullopt; };
-  auto done = set("k");
-  world_.settle();
-  ASSERT_EQ(node(1).asked.size(), 1u);
-  EXPECT_EQ(node(1).asked[0].timeout_us, 700'000u);
-  world_.advance(700_ms);
-  node(1).answer(node(1).asked[0], refuse(ErrorCode::kUnknown));
-  world_.advance(300_ms);
-  ASSERT_EQ(node(1).asked.size(), 2u);
-  EXPECT_EQ(node(1).asked[1].timeout_us, 1'400'000u);
+TEST_F(ClientTest, EachCopyHasTheWholeTimeoutAndEndsItsWaitsAtTheSameTime) {
+  start_on_one();
+  node(1).script = [](const Asked&) { return std::nullopt; };
+  set("k");
+  world_.advance(7_s);
+  ASSERT_EQ(node(1).asked.size(), 3u) << "at 0, 2 and 6 s";
+  const std::array<uint64_t, 3> sent_us{0, 2'000'000, 6'000'000};
+  for (size_t copy = 0; copy < 3; ++copy) {
+    const Asked& asked = node(1).asked[copy];
+    EXPECT_NEAR(double(sent_us[copy] + asked.timeout_us), 9'500'000, 5'000);
+    EXPECT_EQ(asked.margin_us, 500'000u);
+    EXPECT_EQ(asked.again, copy > 0);
+  }
 }
 
-TEST_F(ClientTest, GivesTheNextCommitTheTimeThatASlowOneNeeded) {
-  Options options;
-  options.attempt_timeout = 800_ms;
-  start({at(1)}, options);
-  node(1).script = [](const Asked&) -> std::optional<Told> { return std::nullopt; };
-  const auto commit = [&] {
-    client_->ask({.kind = 42, .writes = true, .key = "k"}, [](Result<Reply>) {});
-    world_.settle();
-    return node(1).asked.back();
+TEST_F(ClientTest, AWriteIsNotDoneOnlyIfEveryCopyIsRefused) {
+  const Told queued{.error = ErrorCode::kOverloaded, .reason = Reason::kQueueTimeout};
+  const auto end_with = [&](const std::vector<std::pair<size_t, Told>>& answers) {
+    node(1).asked.clear();
+    const auto done = set("k");
+    world_.advance(9_s);
+    for (const auto& [copy, told] : answers) {
+      node(1).answer(node(1).asked.at(copy), told);
+      world_.advance(20_ms);
+    }
+    world_.advance(1_s);
+    EXPECT_TRUE(done->has_value());
+    return code(done);
   };
-  const Asked slow = commit();
-  world_.advance(700_ms);
-  node(1).answer(slow, refuse(ErrorCode::kUnknown));
-  world_.advance(300_ms);
+  start_on_one();
+  node(1).script = [](const Asked&) { return std::nullopt; };
+  EXPECT_EQ(end_with({{0, queued}, {1, queued}, {2, queued}}), ErrorCode::kOverloaded);
+  EXPECT_EQ(end_with({{2, queued}, {0, queued}, {1, queued}}), ErrorCode::kOverloaded);
+  EXPECT_EQ(end_with({{2, queued}, {1, queued}}), ErrorCode::kUnknown);
+  EXPECT_EQ(end_with({{0, refuse(ErrorCode::kUnknown)}, {1, queued}, {2, queued}}), ErrorCode::kUnknown);
+  EXPECT_EQ(end_with({{2, queued}, {1, queued}, {0, Told()}}), ErrorCode::kOk);
+}
+
+// The node answers one request of 100 kB in 100 ms, in their order.
+class ClientOfASlowNode : public ClientTest {
+ protected:
+  ClientOfASlowNode() {
+    start_on_one();
+    node(1).script = [](const Asked&) { return std::nullopt; };
+  }
+  void serve_one() {
+    world_.advance(100_ms);
+    if (served_ < node(1).asked.size()) node(1).answer(node(1).asked[served_++], {});
+    world_.settle();
+  }
+  const std::string value_ = std::string(100'000, 'v');
+  size_t served_ = 0;
+};
+
+TEST_F(ClientOfASlowNode, ABurstWaitsInTheClientAndKeepsItsOrder) {
+  std::vector<decltype(set(""))> all;
+  for (int i = 0; i < 70; ++i) all.push_back(set(std::to_string(i), value_));
+  world_.settle();
+  EXPECT_EQ(node(1).asked.size(), 11u) << "the first window";
+  client_->ask({.kind = uint8_t(wire::RequestKind::LockRenew), .writes = true, .key = "lock"},
+               [](Result<Reply>) {});
+  world_.settle();
+  EXPECT_EQ(node(1).asked.back().key, "lock");
   node(1).answer(node(1).asked.back(), {});
-  const Asked next = commit();
-  EXPECT_EQ(next.timeout_us, 2 * slow.timeout_us);
-  node(1).answer(next, {});
-  world_.advance(31_s);
-  EXPECT_EQ(commit().timeout_us, slow.timeout_us);
+  node(1).asked.pop_back();
+  for (int i = 0; i < 70; ++i) serve_one();
+  ASSERT_EQ(node(1).asked.size(), 70u) << "no copies";
+  for (size_t i = 0; i < all.size(); ++i) {
+    EXPECT_EQ(node(1).asked[i].key, std::to_string(i));
+    EXPECT_TRUE(all[i]->has_value() && (**all[i]).has_value());
+  }
+}
+
+TEST_F(ClientOfASlowNode, ThreeTimesItsRateLeavesNoOutcomeUnknown) {
+  std::vector<decltype(set(""))> all;
+  for (int step = 0; step < 300; ++step) {
+    for (int i = 0; i < 3; ++i) all.push_back(set("k", value_, {.timeout = 3_s}));
+    serve_one();
+  }
+  for (int step = 0; step < 40; ++step) serve_one();
+  std::map<ErrorCode, size_t> endings;
+  for (const auto& each : all) ++endings[code(each)];
+  EXPECT_GE(endings[ErrorCode::kOk], 300u);
+  EXPECT_EQ(endings[ErrorCode::kOk], served_) << "the node has done no work in vain";
+  EXPECT_EQ(endings[ErrorCode::kOk] + endings[ErrorCode::kOverloaded], all.size());
+}
+
+TEST_F(ClientOfASlowNode, WritesThatWaitForALockKeepNoCreditFromLaterRequests) {
+  for (int i = 0; i < 11; ++i) set("locked", value_);
+  set("commit");
+  world_.advance(400_ms);
+  EXPECT_EQ(node(1).asked.back().key, "commit");
 }
 
 TEST_F(ClientTest, AnEarlierAttemptsRefusalDecidesNothing) {

@@ -73,7 +73,9 @@ void FakeNode::on_frame(codec::FrameConnection& connection, codec::FrameKind kin
                 .limit = r.limit(),
                 .timeout_us = r.timeout_us(),
                 .body = text_of(r.body()),
-                .age = r.age()};
+                .age = r.age(),
+                .margin_us = r.margin_us(),
+                .again = r.again()};
   asked.push_back(request);
   std::optional<Told> told = script(request);
   if (!told) return;

@@ -29,6 +29,8 @@ struct Asked {
   uint64_t timeout_us = 0;
   std::string body;
   uint64_t age = 0;
+  uint32_t margin_us = 0;
+  bool again = false;
 };
 
 struct Told {

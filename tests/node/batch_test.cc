@@ -29,7 +29,7 @@ struct BatchTest : ::testing::Test, node::BatchExits {
     if (request.command.key == "lost")
       return responder->answer(id, {.error = {ErrorCode::kUnavailable, "no leader"}});
     if (request.command.key != "held") return node.service().ask(std::move(request), responder, id);
-    clock.call_at(clock.now() + request.timeout * 9 / 10, [responder, id] {
+    clock.call_at(request.deadline.end_of_wait(), [responder, id] {
       responder->answer(id, {.error = {ErrorCode::kOverloaded, Reason::kQueueTimeout, "queued"}});
     });
   }

@@ -45,11 +45,12 @@ struct RouterInQueues : ::testing::Test {
     ages.push_back(request.age);
     if (attempt == errors.size()) return responder->answer(id, {});
     const Error& error = errors[attempt];
-    if (error.code == ErrorCode::kTooOld) return responder->answer(id, {.error = error});
-    const Duration wait = request.timeout * (error.code == ErrorCode::kUnknown ? 10 : 9) / 10;
-    node.host().clock->call_at(node.host().clock->now() + wait, [responder, id, error] {
-      responder->answer(id, {.error = error, .age = kAge});
-    });
+    Clock& clock = *node.host().clock;
+    Time at =
+        error.code == ErrorCode::kUnknown ? request.deadline.end() : request.deadline.end_of_wait();
+    if (error.code == ErrorCode::kTooOld) at = clock.now() + ((at - clock.now()) / 2);
+    clock.call_at(at,
+                  [responder, id, error] { responder->answer(id, {.error = error, .age = kAge}); });
   }
   Error put(std::vector<Error> all, std::shared_ptr<MemoryCharge> charge = nullptr) {
     errors = std::move(all);
@@ -75,7 +76,7 @@ TEST_F(RouterInQueues, AFixedDeadlineEndsWithTheLateRefusal) {
 }
 
 TEST_F(RouterInQueues, AWriteComesBackWithItsAgeUntilItsClientLeaves) {
-  router.wait_in_queues(1_s);
+  router.wait_in_queues();
   EXPECT_EQ(put({queued, queued, queued}).code, ErrorCode::kOk);
   EXPECT_EQ(ages, (std::vector{Timestamp(), kAge, kAge, kAge}));
   const auto charge = std::make_shared<MemoryCharge>();
@@ -84,26 +85,27 @@ TEST_F(RouterInQueues, AWriteComesBackWithItsAgeUntilItsClientLeaves) {
   EXPECT_EQ(ages.size(), 2U);
 }
 
-TEST_F(RouterInQueues, AnOutageEndsTheWaitAlsoIfItsLastAttemptMeetsAQueue) {
-  router.wait_in_queues(1_s);
+TEST_F(RouterInQueues, AnOutageUsesUpTheTimeoutAlsoBetweenQueues) {
+  router.wait_in_queues();
   const Error lost(ErrorCode::kUnavailable, "no leader"), unknown(ErrorCode::kUnknown, "expired");
   EXPECT_EQ(put({queued, lost}).code, ErrorCode::kUnavailable);
-  const Error last = put({queued, unknown, lost, queued, queued, queued, queued, queued});
+  const Error last = put({queued, unknown, lost, queued, lost, queued, lost, queued, lost, queued});
   EXPECT_EQ(last.code, ErrorCode::kUnknown);
   EXPECT_EQ(last.reason, Reason::kNone);
 }
 
 TEST_F(RouterInQueues, AnIdThatGetsTooOldInEachWaitEndsTheWait) {
-  router.wait_in_queues(1_s);
+  router.wait_in_queues();
   const Error too_old(ErrorCode::kTooOld, "too old");
   EXPECT_EQ(put({queued, too_old, queued}).code, ErrorCode::kOk);
   std::vector<Error> rounds;
   for (int i = 0; i < 10; ++i) rounds.insert(rounds.end(), {too_old, queued});
-  EXPECT_EQ(put(rounds).code, ErrorCode::kUnavailable);
+  EXPECT_EQ(did_it_happen(put(rounds).code), Happened::kNo);
+  EXPECT_LT(ages.size(), rounds.size());
 }
 
 TEST_F(RouterInQueues, AWriteThatLeavesItsQueueLateStillLearnsItsOutcome) {
-  router.wait_in_queues(1_s);
+  router.wait_in_queues();
   const Error unknown(ErrorCode::kUnknown, "expired");
   EXPECT_EQ(put({queued, unknown}).code, ErrorCode::kOk);
   EXPECT_EQ(put({unknown}).code, ErrorCode::kUnknown);

@@ -160,8 +160,8 @@ TEST_F(ServiceTest, EveryRequestOfADoorWaitsForTheLeaderOfANewPartition) {
   Request reused;
   flatbuffers::FlatBufferBuilder builder;
   for (uint64_t id = 1; id <= 3; ++id) {
-    const ByteView sent = encode(request(CommandKind::kSet), id, {}, builder);
-    read_request(*flatbuffers::GetRoot<wire::Request>(sent.data()), reused);
+    const ByteView sent = encode(request(CommandKind::kSet), id, {}, {}, builder);
+    read_request(*flatbuffers::GetRoot<wire::Request>(sent.data()), {}, reused);
     service_.ask(std::move(reused), make_counted<Client>(*this), id);
     EXPECT_EQ(error_, ErrorCode::kOk) << id;
   }
@@ -172,8 +172,8 @@ TEST_F(ServiceTest, EveryRequestOfADoorWaitsForTheLeaderOfANewPartition) {
 TEST_F(ServiceTest, AClientDoesNotInheritTheRightsOfTheNode) {
   Request reused{.own = true};
   flatbuffers::FlatBufferBuilder builder;
-  const ByteView sent = encode(request(kUsersRecordRequest), 1, {}, builder);
-  read_request(*flatbuffers::GetRoot<wire::Request>(sent.data()), reused);
+  const ByteView sent = encode(request(kUsersRecordRequest), 1, {}, {}, builder);
+  read_request(*flatbuffers::GetRoot<wire::Request>(sent.data()), {}, reused);
   service_.ask(std::move(reused), make_counted<Client>(*this), 1);
   EXPECT_NE(error_, ErrorCode::kOk);
   EXPECT_EQ(service_.in_flight(), 0u);
@@ -415,14 +415,15 @@ TEST(WireRequests, ARequestComesBackAsItWas) {
   c.conditions = {.if_exists = true, .if_value = "old", .if_revision = Revision(9)};
   request.cursor = "cursor";
   request.limit = 5;
-  request.timeout = Duration::millis(7);
+  const Time sent = Time() + Duration::seconds(4), received = Time() + Duration::seconds(70);
+  request.deadline = {Time(), Duration::seconds(10)};
   request.forwarded = true;
   flatbuffers::FlatBufferBuilder builder;
-  const wire::Request* stored = decode_request(encode(request, 77, Watermark(4), builder));
+  const wire::Request* stored = decode_request(encode(request, 77, Watermark(4), sent, builder));
   ASSERT_NE(stored, nullptr);
   EXPECT_EQ(stored->id(), 77u);
   Request back;
-  read_request(*stored, back);
+  read_request(*stored, received, back);
   EXPECT_EQ(back.command.kind, c.kind);
   EXPECT_EQ(back.command.operation.birth, Watermark(3));
   EXPECT_EQ(back.command.watermark, Watermark(4));
@@ -433,7 +434,8 @@ TEST(WireRequests, ARequestComesBackAsItWas) {
   EXPECT_EQ(back.command.conditions.if_value, "old");
   EXPECT_EQ(back.command.conditions.if_revision, Revision(9));
   EXPECT_EQ(back.cursor, "cursor");
-  EXPECT_EQ(back.timeout, Duration::millis(7));
+  EXPECT_EQ(back.deadline.end(), received + Duration::seconds(6));
+  EXPECT_EQ(back.deadline.end_of_wait(), received + Duration::seconds(5));
   EXPECT_TRUE(back.forwarded);
 }
 

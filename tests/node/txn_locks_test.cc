@@ -37,7 +37,7 @@ class TxnLocksTest : public testing::Test {
       return txn::CreateLock(builder, sessions_[spec.client], spec.client, from, 0, spec.exclusive,
                              spec.firm, spec.lasts_ms);
     });
-    request.timeout = spec.timeout;
+    request.deadline = {host_.now(), spec.timeout};
     return request;
   }
   // Its answer is in answers_ under that name, once there is one.

@@ -9,13 +9,13 @@
 #include <optional>
 #include <string>
 
+#include "kahuna/node/assembly/options.h"
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/node/ephemeral/ephemeral.h"
+#include "kahuna/node/handlers/listing.h"
 #include "kahuna/node/loops/status.h"
 #include "kahuna/node/scripting/scripts.h"
 #include "kahuna/node/scripting/turn/script_turn.h"
-#include "kahuna/node/handlers/listing.h"
-#include "kahuna/node/assembly/options.h"
 #include "kahuna/node/transactions/txn_service.h"
 #include "kahuna/partition/state/split_merge.h"
 #include "kahuna/txn/timeline.h"

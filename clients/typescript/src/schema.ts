@@ -89,6 +89,7 @@ export interface Request {
   workUs: number;
   user: bigint;
   greedy: boolean;
+  marginUs: number;
 }
 export const Request = new Table<Request>([
   ['id', 0, 'Q', 0n],
@@ -116,6 +117,7 @@ export const Request = new Table<Request>([
   ['workUs', 23, 'I', 0],
   ['user', 24, 'Q', 0n],
   ['greedy', 25, '?', false],
+  ['marginUs', 26, 'I', 0],
 ]);
 
 export interface Route {

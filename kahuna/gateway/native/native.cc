@@ -164,7 +164,7 @@ class Responder final : public node::Responder {
         !charge_.account()->is_signed_in())
       return false;
     node::Request request;
-    read_request(sent, request);
+    read_request(sent, {}, request);
     return node::is_urgent(request);
   }
 
@@ -253,7 +253,7 @@ class Session final : public node::NativeFrontend::Session {
     client_.stop();
   }
 
-  Result<> on_frame(codec::FrameKind kind, ByteView payload) override {
+  Result<> on_frame(codec::FrameKind kind, ByteView payload, Time began) override {
     if (kind == codec::FrameKind::kPing) {
       responder_->answer_ping();
       return {};
@@ -275,7 +275,7 @@ class Session final : public node::NativeFrontend::Session {
     } else {
       queued.request = std::make_unique<node::Request>();
     }
-    read_request(*request, *queued.request);
+    read_request(*request, began, *queued.request);
     // Each node numbers its connections by itself.
     if (uint64_t& connection = queued.request->client.connection; connection != 0)
       connection |= link_bits_;

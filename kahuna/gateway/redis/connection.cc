@@ -8,7 +8,6 @@
 #include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/node/auth/caller.h"
 #include "kahuna/node/auth/gate.h"
-#include "kahuna/node/client/late_refusal.h"
 #include "runtime/check.h"
 #include "runtime/memory_refusals.h"
 #include "runtime/probe.h"
@@ -412,7 +411,8 @@ void Connection::on_response(Entry& entry, node::Response&& response) {
       const bool has_queued = node::is_queue_timeout(response.error);
       if (has_queued && !is_leaving()) entry.until = cluster.deadline();  // RE2
       const bool is_late =
-          node::is_late_refusal(code, cluster.timeout(), entry.until - cluster.host.clock->now());
+          !entry.is_doubtful &&
+          cluster.host.clock->now() >= entry.until - Deadline::margin(cluster.timeout());
       if (is_too_old || (may_retry(code) != Retry::kNever && !is_late))
         return retry(entry, has_queued && entry.command->writes ? response.age : Timestamp());
     } else if (entry.is_doubtful && !response.replayed) {

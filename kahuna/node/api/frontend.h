@@ -20,8 +20,8 @@ class NativeFrontend {
   class Session {
    public:
     virtual ~Session() = default;
-    // An error: the connection is closed.
-    virtual Result<> on_frame(codec::FrameKind kind, ByteView payload) = 0;
+    // The frame's first bytes have arrived at `began`. An error: the connection is closed.
+    virtual Result<> on_frame(codec::FrameKind kind, ByteView payload, Time began) = 0;
   };
   virtual ~NativeFrontend() = default;
   // `connection` outlives the session. `forwards`: it is another node's. `close` closes it soon,

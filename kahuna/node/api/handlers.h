@@ -42,7 +42,7 @@ class Responder : public Counted {
 using Respond = Callback<void(Response&&)>;
 
 struct Call {
-  Request request;  // with a timeout, unless the handler has no deadline
+  Request request;  // with its deadline
   Respond done;     // call it once; a response after the deadline is dropped
   CountedPtr<Responder> responder;
 };

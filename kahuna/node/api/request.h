@@ -12,6 +12,7 @@
 #include "kahuna/partition/state/state_machine.h"
 #include "kahuna/raft/types.h"
 #include "kahuna/txn/queued.h"
+#include "runtime/deadline.h"
 #include "runtime/reason_texts.h"
 
 namespace kahuna::node {
@@ -88,7 +89,10 @@ struct Request {
   PartitionId partition;   // MoveLeader
   Timestamp at = kLatest;  // reads at that timestamp; not with kinds of the first release
   Timestamp age;           // of the reading transaction (blocking_intents.h); 0: none
-  Duration timeout;        // zero: this node's default
+  // A sender sets one of these, or neither for this node's default. Service turns `timeout` into
+  // `deadline` and clears it. So a copy of the request keeps the deadline, unless it gets a new timeout.
+  Duration timeout;
+  Deadline deadline = {};
 
   // Set by the sender.
   bool forwarded = false;       // by another node: it is served here or not at all

@@ -5,18 +5,18 @@
 #include <memory>
 #include <vector>
 
+#include "kahuna/node/assembly/options.h"
+#include "kahuna/node/assembly/shared_ports.h"
+#include "kahuna/node/assembly/siblings.h"
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/node/client/router.h"
 #include "kahuna/node/clock/timestamps.h"
-#include "kahuna/node/scripting/scripts.h"
 #include "kahuna/node/handlers/blocks.h"
 #include "kahuna/node/handlers/lease_keys.h"
 #include "kahuna/node/handlers/leases.h"
 #include "kahuna/node/handlers/listing.h"
 #include "kahuna/node/handlers/lock_queues.h"
-#include "kahuna/node/assembly/options.h"
-#include "kahuna/node/assembly/shared_ports.h"
-#include "kahuna/node/assembly/siblings.h"
+#include "kahuna/node/scripting/scripts.h"
 #include "kahuna/node/transactions/txn_service.h"
 
 namespace kahuna::node {

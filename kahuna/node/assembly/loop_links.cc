@@ -58,7 +58,7 @@ Result<> LoopLinks::forward(NodeId to, Token token, const Request& request) {
   if (!link) return service_.links().loops->send(0, to, token, Request(request), nullptr);
   SOMETIMES(loop_forwards_by_its_own_link);
   return link->send(codec::FrameKind::kRequest,
-                    encode(request, token, service_.view().watermark(), builder_));
+                    encode(request, token, service_.view().watermark(), service_.now(), builder_));
 }
 
 void LoopLinks::send_frame(NodeId to, ByteView frame) {

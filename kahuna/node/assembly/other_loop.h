@@ -7,9 +7,9 @@
 #include <map>
 #include <memory>
 
-#include "kahuna/node/loops/status.h"
-#include "kahuna/node/assembly/loop_links.h"
 #include "kahuna/node/assembly/loop_assembly.h"
+#include "kahuna/node/assembly/loop_links.h"
+#include "kahuna/node/loops/status.h"
 
 namespace kahuna::node {
 

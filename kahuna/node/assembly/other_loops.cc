@@ -4,7 +4,8 @@
 
 namespace kahuna::node {
 
-OtherLoops::OtherLoops(LoopAssembly& assembly, Shards& shards, Peers& peers, const PartitionMap& map)
+OtherLoops::OtherLoops(LoopAssembly& assembly, Shards& shards, Peers& peers,
+                       const PartitionMap& map)
     : assembly_(assembly), shards_(shards), peers_(peers), map_(map) {
   while (cells_.size() < shards.loops()) cells_.push_back(std::make_shared<Cell>());
 }

@@ -6,10 +6,10 @@
 #include <memory>
 #include <vector>
 
+#include "kahuna/node/assembly/other_loop.h"
 #include "kahuna/node/cluster/partition_map.h"
 #include "kahuna/node/loops/shards.h"
 #include "kahuna/node/peers/peers.h"
-#include "kahuna/node/assembly/other_loop.h"
 
 namespace kahuna::node {
 

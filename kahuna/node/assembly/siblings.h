@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "kahuna/node/api/outlet.h"
+#include "kahuna/node/assembly/shared_parts.h"
 #include "kahuna/node/loops/shard.h"
 #include "kahuna/node/routing/service.h"
-#include "kahuna/node/assembly/shared_parts.h"
 
 namespace kahuna::node {
 

@@ -183,7 +183,7 @@ Result<std::string> Caller::find_user() const {
 
 Result<> Caller::identify() {
   RETURN_IF_ERROR(identify_user());
-  return gate_.connections.set_user(account_.get(), user_);
+  return ignores_connection_limit ? Result<>() : gate_.connections.set_user(account_.get(), user_);
 }
 
 Result<> Caller::identify_user() {

@@ -1,5 +1,6 @@
 // send_as(), and the checks of rights that wait for a response: of leases, watches, locks and keyspaces.
 #include "kahuna/keyspace/prefixes.h"
+#include "kahuna/node/admission/demand.h"
 #include "kahuna/node/api/hold_owner.h"
 #include "kahuna/node/api/reports.h"
 #include "kahuna/node/api/withdrawal.h"
@@ -124,6 +125,7 @@ void authorize_lease(Admitted its, access::Right right, std::string_view from = 
   show.command.body = make_body(
       [&](auto& builder) { return leases::CreateShow(builder, bytes_in(builder, from), true); });
   show.timeout = its.request.timeout;
+  show.deadline = its.request.deadline;
   FrontendApi& service = its.service;
   service.ask(std::move(show), [its = std::move(its), right](Response&& response) mutable {
     if (!response.ok()) return its.refuse(std::move(response.error));
@@ -160,8 +162,14 @@ void authorize_by_accounts(Admitted admitted) {
 
 void send_as(const std::shared_ptr<Caller>& caller, FrontendApi& service, Request&& request,
              CountedPtr<Responder> responder, uint64_t id) {
-  if (auto allowed = authorize(*caller, service.handlers(), request); !allowed)
-    return deny(service, request, *responder, id, std::move(allowed.error()));
+  Result<> allowed = authorize(*caller, service.handlers(), request);
+  // A client may open a connection for its renewals only after it has taken a lock.
+  if (!allowed && allowed.error().code == ErrorCode::kOverloaded && is_urgent(request)) {
+    caller->ignores_connection_limit = true;
+    allowed = authorize(*caller, service.handlers(), request);
+    caller->ignores_connection_limit = false;
+  }
+  if (!allowed) return deny(service, request, *responder, id, std::move(allowed.error()));
   if (KeyspaceGuard::guards(request.kind()) && !service.gate().has_users())
     return authorize_by_accounts({caller, service, std::move(request), std::move(responder), id});
   using partition::Permission;

@@ -31,9 +31,7 @@ void Placer::accept_command(const Request& request, Callback<void(Response&&)> d
     return done({.error = {ErrorCode::kOverloaded,
                            "too many changes of partitions are under way; try again later"}});
   // Report the blocker before the request's own timeout hides it.
-  const Duration timeout =
-      request.timeout > Duration() ? request.timeout : parts_.options.request_timeout;
-  const Time deadline = now() + std::min(timeout, Service::kTimeoutMax) * 3 / 4;
+  const Time deadline = request.deadline.end_of_wait();
   commands_.push_back(std::make_shared<PendingCommand>(
       PendingCommand{*std::move(command), deadline, std::move(done)}));
   alarm_.within({});

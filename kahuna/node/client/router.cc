@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "kahuna/node/api/clients/client_connection.h"
-#include "kahuna/node/client/late_refusal.h"
 #include "kahuna/node/client/unknown_outcome.h"
 #include "runtime/deadline.h"
 #include "runtime/probe.h"
@@ -20,12 +19,6 @@ bool takes_a_place(const Request& request) {
 
 ClientConnection* connection_of(const std::shared_ptr<MemoryCharge>& charge) {
   return charge ? ClientConnection::of(charge->client()) : nullptr;
-}
-
-// The deadline whose waits end just after `end`, so that a client gets its own timeout and no other error.
-Time with_margin(Time end, Time now) {
-  const Duration left = std::max(end - now, Duration());
-  return end + Deadline::margin(left + Deadline::margin(left * 2)) + Duration::millis(1);
 }
 
 }  // namespace
@@ -58,22 +51,28 @@ class Router::Attempt final : public Responder {
 
 void Router::send(Request request, Time deadline, Callback<void(Response&&)> done,
                   std::shared_ptr<MemoryCharge> charge, RetryLimits limits) {
-  if (charge && charge->deadline() < deadline && request.command.operation.client != 0) {
+  const Time now = host_.clock->now();
+  request.timeout = {};
+  request.deadline = {now, std::max(deadline - now, Duration::millis(1))};
+  if (charge && charge->deadline() < request.deadline.end_of_wait() &&
+      request.command.operation.client != 0) {
     SOMETIMES(deadline_of_a_call_shortens_its_write);
     limits.outcome_until = std::max(limits.outcome_until, deadline);
-    deadline = std::min(deadline, with_margin(charge->deadline(), host_.clock->now()));
+    // The waits end just after the call's deadline, so the client gets its own timeout and no other error.
+    const Duration wait = std::max(charge->deadline() - now, Duration()) + Duration::millis(1);
+    request.deadline = {now, wait + request.deadline.margin(), request.deadline.margin()};
   }
   const uint64_t number = next_++;
   const bool has_queued = request.age > kNoWait && request.command.operation.client != 0;
-  pending_.emplace(number, Pending{.request = std::move(request),
-                                   .deadline = deadline,
-                                   .done = std::move(done),
-                                   .charge = std::move(charge),
-                                   .refusals_until = limits.refusals_for > Duration()
-                                                         ? host_.clock->now() + limits.refusals_for
-                                                         : Time::max(),
-                                   .outcome_until = limits.outcome_until,
-                                   .has_queued = has_queued});
+  pending_.emplace(
+      number, Pending{.request = std::move(request),
+                      .last_response = now,
+                      .done = std::move(done),
+                      .charge = std::move(charge),
+                      .refusals_until = limits.refusals_for > Duration() ? now + limits.refusals_for
+                                                                         : Time::max(),
+                      .outcome_until = limits.outcome_until,
+                      .has_queued = has_queued});
   attempt(number);
 }
 
@@ -122,45 +121,38 @@ void Router::attempt(uint64_t number) {
     return pending_.extract(number).mapped().done({.error = abandoned_read()});
   Request request = pending.request;
   request.again |= pending.in_doubt;
-  request.timeout = std::max(pending.deadline - host_.clock->now(), Duration::millis(1));
-  pending.request.timeout = request.timeout;
+  // A late attempt, such as one that asks for an outcome, needs some time for waits too.
+  if (const Time now = host_.clock->now(); now >= request.deadline.end_of_wait())
+    request.deadline = {now, request.deadline.left(now)};
   CountedPtr<Responder> responder = make_counted<Attempt>(*this, pending.charge);
   if (submit_) return submit_(std::move(request), std::move(responder), number);
   service_.ask(std::move(request), std::move(responder), number);
 }
 
-void Router::move_deadline(Pending& pending, const Response& response) const {
+void Router::credit_waits(Pending& pending, const Response& response) const {
   const Time now = host_.clock->now();
-  if (pending.in_doubt) pending.deadline = std::max(pending.deadline, pending.outcome_until);
-  if (const ClientConnection* connection = connection_of(pending.charge);
-      connection && read_renewal_ > Duration() && response.error.code == ErrorCode::kOverloaded &&
-      !service_.handlers().writes(pending.request.kind()) && !pending.charge->is_abandoned() &&
-      connection->last_large_response != Time())
-    pending.deadline = std::max(pending.deadline, connection->last_large_response + read_renewal_);
+  const Duration took = now - std::exchange(pending.last_response, now);
+  Deadline& deadline = pending.request.deadline;
   const bool has_queued = is_queue_timeout(response.error);
   if (has_queued && takes_a_place(pending.request) && !pending.request.age)
     pending.request.age = response.age;
-  // The last, short attempts of an outage may end in a queue that the same outage has stalled.
-  pending.is_in_outage |=
-      !has_queued &&
-      is_late_refusal(response.error.code, pending.request.timeout, pending.deadline - now);
-  // An id that gets too old after each wait in a queue would renew its deadline for ever.
-  constexpr uint32_t kTooOldMax = 8;
-  if (response.error.code == ErrorCode::kTooOld && pending.has_queued &&
-      ++pending.too_old >= kTooOldMax)
-    pending.deadline = now;
   // The request may have left a long queue just before the attempt ended.
-  const bool is_cut_short =
-      pending.has_queued && response.error.code == ErrorCode::kUnknown && now >= pending.deadline;
-  pending.has_queued = has_queued;
-  if (renewal_ == Duration() || !(has_queued || is_cut_short) || pending.is_in_outage ||
-      (pending.charge && pending.charge->is_abandoned()))
-    return;
-  pending.deadline = std::max(pending.deadline, now + renewal_);
-  pending.pauses = 0;
+  const bool is_cut_short = std::exchange(pending.has_queued, has_queued) &&
+                            response.error.code == ErrorCode::kUnknown && now >= deadline.end();
+  if (pending.charge && pending.charge->is_abandoned()) return;
+  if (waits_in_queues_ && (has_queued || is_cut_short)) {
+    deadline.extend(took);
+    pending.pauses = 0;
+  }
+  if (const ClientConnection* connection = connection_of(pending.charge);
+      connection && read_renewal_ > Duration() && response.error.code == ErrorCode::kOverloaded &&
+      !service_.handlers().writes(pending.request.kind()) &&
+      connection->last_large_response != Time())
+    deadline.extend_to(connection->last_large_response + read_renewal_);
 }
 
-bool Router::is_final(const Pending& pending, const Error& error) const {
+bool Router::is_final(const Pending& pending, const Error& error, Time again) const {
+  if (again >= pending.request.deadline.end()) return true;
   if (pending.in_doubt || pending.request.ephemeral) return false;
   const Time now = host_.clock->now();
   if (pending.refusals_until != Time::max() &&
@@ -170,7 +162,7 @@ bool Router::is_final(const Pending& pending, const Error& error) const {
   constexpr uint32_t kFullDiskPausesMax = 14;
   if (error.code == ErrorCode::kNoSpace) return pending.pauses > kFullDiskPausesMax;
   return (takes_a_place(pending.request) || error.code == ErrorCode::kOverloaded) &&
-         is_late_refusal(error.code, pending.request.timeout, pending.deadline - now);
+         again >= pending.request.deadline.end_of_wait();  // RTR7
 }
 
 void Router::on_response(uint64_t number, Response&& response) {
@@ -178,8 +170,10 @@ void Router::on_response(uint64_t number, Response&& response) {
   if (pending.request.command.operation.client != 0 && FAULT_POINT(routed_reply_is_lost)) {
     // The second loss stands for a last attempt that no leader takes. An ephemeral write behind a
     // commit may fail only at its real deadline.
-    if (pending.in_doubt && !pending.request.ephemeral)
-      pending.deadline = pending.outcome_until = host_.clock->now();
+    if (pending.in_doubt && !pending.request.ephemeral) {
+      pending.outcome_until = host_.clock->now();
+      pending.request.deadline = {pending.outcome_until, Duration()};
+    }
     response = {.error = {pending.in_doubt ? ErrorCode::kUnavailable : ErrorCode::kUnknown,
                           "a fault point"}};
   }
@@ -193,15 +187,16 @@ void Router::on_response(uint64_t number, Response&& response) {
     const bool is_gone = is_misplaced && !service_.view().map()->find(pending.request.partition);
     pending.in_doubt |= may_have_run(code);
     if (response.replayed || response.error.reason == Reason::kStoreLost) pending.in_doubt = false;
-    move_deadline(pending, response);
+    credit_waits(pending, response);
+    if (pending.in_doubt) pending.request.deadline.extend_to(pending.outcome_until);
     const Time again = host_.clock->now() + retry_pause(pending.pauses++, code, random_);
     // An operation that is too old and has never run may take a new start watermark.
     // The id of an `own` request belongs to a client or a transaction, and others may have sent it.
     const bool is_reborn = code == ErrorCode::kTooOld && !pending.in_doubt &&
                            !pending.request.again && !pending.request.own;
     if (is_reborn) pending.request.command.operation.birth = service_.view().watermark();
-    if ((is_reborn || may_retry(code) != Retry::kNever) && again < pending.deadline && !is_gone &&
-        !is_final(pending, response.error)) {
+    if ((is_reborn || may_retry(code) != Retry::kNever) && !is_gone &&
+        !is_final(pending, response.error, again)) {
       SOMETIMES(router_retries);
       host_.clock->call_at(again, lifetime_.guard([this, number] { attempt(number); }));
       return;

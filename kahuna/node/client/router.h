@@ -9,7 +9,9 @@
 //   RTR4 a write that has timed out in a queue is sent again with its age, and so keeps its place;
 //   RTR5 after wait_behind_own_reads(), a refused read does not time out while its connection gets large responses;
 //   RTR6 the first write of a call ends by the deadline of its charge, unless it may have run. Later requests
-//        ignore that deadline, since they complete or undo the work.
+//        ignore that deadline, since they complete or undo the work;
+//   RTR7 a write that was refused is not sent again within the margin of its deadline (runtime/deadline.h). The
+//        answer could come too late, and turn a certain refusal into kUnknown.
 //
 // Lives on the loop of its FrontendApi.
 #pragma once
@@ -54,9 +56,9 @@ class Router {
         submit_(std::move(submit)),
         random_(host.random("router")) {}
 
-  // For clients without a timeout. From now on a queue timeout moves the request's deadline to
-  // `timeout` from then, unless its charge is abandoned.
-  void wait_in_queues(Duration timeout) { renewal_ = timeout; }
+  // For clients without a timeout. From now on the time in queues does not count for the deadline of a
+  // request, unless its charge is abandoned.
+  void wait_in_queues() { waits_in_queues_ = true; }
   // For clients that send many reads at once: the `timeout` of a read begins again with each large
   // response to its connection.
   void wait_behind_own_reads(Duration timeout) { read_renewal_ = timeout; }
@@ -81,30 +83,29 @@ class Router {
 
  private:
   struct Pending {
-    Request request;
-    Time deadline;
+    Request request;     // with the deadline of all attempts
+    Time last_response;  // or the first attempt's begin
     Callback<void(Response&&)> done;
     std::shared_ptr<MemoryCharge> charge;
     Time refusals_until = Time::max(), outcome_until;  // RetryLimits
     uint32_t pauses = 0;
-    uint32_t too_old = 0;       // attempts that were refused for the age of their id
-    bool in_doubt = false;      // RTR2
-    bool has_queued = false;    // the last attempt has timed out in a queue
-    bool is_in_outage = false;  // an attempt has waited in vain, and not in a queue
+    bool in_doubt = false;    // RTR2
+    bool has_queued = false;  // the last attempt has timed out in a queue
   };
   class Attempt;
   void attempt(uint64_t number);
   void on_response(uint64_t number, Response&& response);
-  // After a failed attempt.
-  void move_deadline(Pending& pending, const Response& response) const;
-  // Whether this refusal ends the request before its deadline.
-  bool is_final(const Pending& pending, const Error& error) const;
+  // After a failed attempt: RTR4 and RTR5.
+  void credit_waits(Pending& pending, const Response& response) const;
+  // Whether this refusal ends the request, whose next attempt would be at `again`.
+  bool is_final(const Pending& pending, const Error& error, Time again) const;
 
   Host& host_;
   FrontendApi& service_;
   const Submit submit_;
   RandomStream random_;
-  Duration renewal_, read_renewal_;  // 0: deadlines are fixed
+  bool waits_in_queues_ = false;
+  Duration read_renewal_;  // 0: none
   std::map<uint64_t, Pending> pending_;
   uint64_t next_ = 1;
   Lifetime lifetime_;

@@ -63,14 +63,15 @@ inline void add_clock_handlers(Service& service, Oracle& oracle, Horizon& horizo
                                StrictSnapshots& snapshots) {
   auto issue = [&, calendar = std::make_shared<Calendar>()](Call&& call) {
     const partition::Command& command = call.request.command;
+    const Duration timeout = call.request.deadline.left_to_wait(service.now());
     if (command.body == txn::kStrictTimestamp && service.view().level() >= kWriteBarrierLevel)
-      return snapshots.serve(call.request.timeout * 9 / 10, std::move(call.done));
+      return snapshots.serve(timeout, std::move(call.done));
     if (command.body == kUndatedWrites)
       calendar->note_undated(read_timestamp(command.value), agreed_millis(service));
     if (command.body == txn::kTimeOfDay)
       call.done = converting_time(service, *calendar, command.value, std::move(call.done));
     if (call.request.limit == txn::kClosedTimestamp)
-      call.done = closing_first(service, call.request.timeout * 9 / 10, std::move(call.done));
+      call.done = closing_first(service, timeout, std::move(call.done));
     const bool after_election = call.request.limit == kAfterElection;
     oracle.issue(service.view().marks().version, call.request.confirmation,
                  [&service, &oracle, &horizon, &calendar = *calendar, after_election,

@@ -58,7 +58,7 @@ LeaseKeys::LeaseKeys(Host& host, Fibers& fibers, Router& router, Service& servic
   };
   const auto serve_show = [this](Call&& call) {
     fibers_.spawn("lease show", [this, call = std::make_shared<Call>(std::move(call))](Suspend s) {
-      const Time until = fibers_.clock().now() + call->request.timeout;
+      const Time until = call->request.deadline.end();
       Result<Response> shown = show(s, call->request);
       if (!shown) return call->done({.error = std::move(shown.error())});
       if (const auto body = Body<leases::Shown>::read(shown->body); body && (*body)->ended())
@@ -80,7 +80,7 @@ void LeaseKeys::attach(const std::shared_ptr<Call>& call, bool may_wait) {
     return leases::CreateAttach(builder, bytes_in(builder, view_of((*body)->key())),
                                 may_wait ? full : 0);
   });
-  const Time until = fibers_.clock().now() + request.timeout;
+  const Time until = request.deadline.end();
   service_.ask(std::move(request), [this, call, until](Response&& response) {
     const std::string& lease = call->request.command.key;
     if (response.answer == Answer::kNotFound)
@@ -98,7 +98,7 @@ void LeaseKeys::attach(const std::shared_ptr<Call>& call, bool may_wait) {
 
 Result<Response> LeaseKeys::show(Suspend s, const Request& request) {
   const std::string& lease = request.command.key;
-  const Time deadline = fibers_.clock().now() + request.timeout;
+  const Time deadline = request.deadline.end();
   Page page{.next = text_of((*Body<leases::Show>::read(request.command.body))->from())};
   Attachments shown;
   std::string next;

@@ -16,8 +16,8 @@
 
 #include "kahuna/node/api/operation_ids.h"
 #include "kahuna/node/client/router.h"
-#include "kahuna/node/routing/service.h"
 #include "kahuna/node/handlers/leases.h"
+#include "kahuna/node/routing/service.h"
 #include "runtime/fiber.h"
 
 namespace kahuna::node {

@@ -40,7 +40,7 @@ Leases::Leases(Host& host, Router& router, Service& service)
 void Leases::serve(Call&& call, bool revokes) {
   Request request = call.request;
   request.own = request.forwarded = true;
-  const Time until = host_.clock->now() + request.timeout;
+  const Time until = request.deadline.end();
   service_.ask(std::move(request), [this, call = std::make_shared<Call>(std::move(call)), revokes,
                                     until](Response&& response) {
     if (response.ok() && (revokes || response.answer == Answer::kNotFound))

@@ -155,7 +155,8 @@ void Listing::serve(Request request, Callback<void(Response&&)> done) {
   pending->limit = request.limit > 0 ? request.limit : kLimitUsual;
   pending->counts = (*body)->counts();
   pending->due_before = Timestamp((*body)->due_before());
-  pending->deadline = host_.clock->now() + request.timeout;
+  // The error of a part names a cause, so it must arrive in time.
+  pending->deadline = request.deadline.end_of_wait();
   pending->done = std::move(done);
   pending->request = std::move(request);
   if (pending->request.at < kFresh || pending->request.ephemeral) return read_partitions(pending);

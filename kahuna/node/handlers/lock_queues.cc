@@ -141,16 +141,14 @@ void LockQueues::add(Request&& request, CountedPtr<Responder> responder, Done do
   waiter->shared = partition::is_shared(request.command.body);
   waiter->since = host_.clock->now();
   waiter->has_waited = !queue.waiters.empty();
-  // An eighth of the time is reserved for the final response.
-  const Duration wait =
-      std::min(Duration::millis(static_cast<int64_t>(
-                   std::min(partition::lock_wait_ms(request.command.body), uint64_t{1} << 40))),
-               request.timeout * 7 / 8);
+  const Time until = request.deadline.end_of_wait(
+      host_.clock->now(), Duration::millis(static_cast<int64_t>(std::min(
+                              partition::lock_wait_ms(request.command.body), uint64_t{1} << 40))));
   waiter->request = std::move(request);
   waiter->responder = std::move(responder);
   waiter->done = std::move(done);
   waiter->timer =
-      host_.clock->call_at(host_.clock->now() + wait,
+      host_.clock->call_at(std::max(host_.clock->now(), until),
                            [this, lock, number = waiter->number] { on_time_over(lock, number); });
   const auto place = std::find_if(queue.waiters.begin(), queue.waiters.end(),
                                   [&](const auto& other) { return other->place > waiter->place; });
@@ -203,7 +201,7 @@ void LockQueues::propose(const std::string& lock, Queue& queue, Waiter& waiter, 
   waiter.seen = queue.freed;
   Request request = waiter.request;
   request.own = request.forwarded = true;
-  request.timeout = {};  // the node's default
+  request.deadline = {};  // the node's default
   request.command.body = partition::lock_attempt(waiter.request.command.body, as);
   service_.ask(std::move(request),
                lifetime_.guard([this, lock, number = waiter.number](Response&& response) {

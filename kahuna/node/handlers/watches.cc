@@ -6,9 +6,9 @@
 
 #include "kahuna/node/api/timeline_record.h"
 #include "kahuna/node/cluster/identity.h"
+#include "kahuna/node/handlers/joined_events.h"
 #include "kahuna/node/loops/shards.h"
 #include "kahuna/node/peers/peers.h"
-#include "kahuna/node/handlers/joined_events.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/format/restored.h"
 #include "kahuna/partition/state/keyspaces.h"
@@ -233,7 +233,7 @@ void Watches::serve(Request&& request, Done done) {
   }
   const Duration wait = std::min(
       Duration::millis(static_cast<int64_t>(std::min(wanted.wait_ms(), uint64_t{600'000}))),
-      request.forwarded ? request.timeout : request.timeout * 7 / 8);
+      request.deadline.left_to_wait(host_.clock->now()));
   auto poll = std::make_shared<Poll>();
   poll->query = {.key = request.command.key,
                  .prefix = wanted.prefix(),

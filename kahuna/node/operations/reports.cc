@@ -7,8 +7,8 @@
 #include "kahuna/keyspace/prefixes.h"
 #include "kahuna/node/api/reports.h"
 #include "kahuna/node/auth/gate.h"
-#include "kahuna/node/operations/eviction_plan.h"
 #include "kahuna/node/handlers/activity_report.h"
+#include "kahuna/node/operations/eviction_plan.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/placement/survey.h"
 #include "kahuna/text/reader.h"
@@ -213,8 +213,7 @@ Result<std::string> Reports::make(Suspend s, const Request& request) {
   if (body.size() > 8 * partition::kKeyBytesMax)
     return fail(ErrorCode::kTooLarge, "the prefix is longer than a key may be");
   ASSIGN_OR_RETURN(const text::Reader parameters, text::Reader::parse(body.empty() ? "{}" : body));
-  const UsageWalk walk{service_, router_,
-                       clock_.now() + std::min(request.timeout, Service::kTimeoutMax) * 9 / 10};
+  const UsageWalk walk{service_, router_, request.deadline.end_of_wait()};
   if (name == "top") return top(s, parameters, request.command.value == kWithoutKeyspaces);
   if (name == "du") return sizes(s, walk, parameters);
   if (name == "leases") return leases(s, walk, parameters);

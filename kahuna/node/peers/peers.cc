@@ -115,9 +115,9 @@ Result<> Peers::forward(NodeId node, Token token, const Request& request) {
   if (!dialer || FAULT_POINT(forwarding_is_refused))
     return fail(ErrorCode::kUnavailable,
                 "the partition's leader is a node that this one is not connected to");
-  return dialer->requests->send(
-      codec::FrameKind::kRequest,
-      encode(request, token, context_.service.view().watermark(), builder_));
+  return dialer->requests->send(codec::FrameKind::kRequest,
+                                encode(request, token, context_.service.view().watermark(),
+                                       context_.service.now(), builder_));
 }
 
 PeerTable Peers::table() const {

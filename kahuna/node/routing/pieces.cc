@@ -103,7 +103,7 @@ struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
                   .limit = static_cast<uint32_t>(is_full() ? 1 : limit - page.items.size()),
                   .at = at,
                   .age = request.age,
-                  .timeout = request.timeout,
+                  .deadline = request.deadline,
                   .own = true};
     piece.command.body = make_body([&](auto& builder) {
       const auto start = bytes_in(builder, range.start), end = bytes_in(builder, range.end);
@@ -170,7 +170,7 @@ struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
     const PositionRange range = shown();
     if (certain.start <= range.start && range.end <= certain.end) return answer();
     Request confirm{.command = {.kind = partition::kTxnConfirm, .key = request.command.key + "/"},
-                    .timeout = request.timeout,
+                    .deadline = request.deadline,
                     .own = true};
     confirm.command.body = make_body([&](auto& builder) {
       const auto from = bytes_in(builder, range.start), to = bytes_in(builder, range.end);

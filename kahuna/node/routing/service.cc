@@ -14,7 +14,6 @@
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/txn/timeline.h"
-#include "runtime/deadline.h"
 #include "runtime/probe.h"
 #include "runtime/reason.h"
 
@@ -22,9 +21,6 @@ namespace kahuna::node {
 namespace {
 
 using partition::CommandKind;
-
-// Requests that have ended, of which only their deadlines are left.
-constexpr size_t kEndedKept = 65'536;
 
 Error starting() {
   return {ErrorCode::kUnavailable,
@@ -90,6 +86,7 @@ Meter::Operation& Service::operation_of(CommandKind kind) {
 void Service::ask(Request&& request, Callback<void(Response&&)> done) {
   request.crossings = 0;
   request.client = {};
+  set_deadline(request);
   ask_admitted(request, Origin{make_counted<Once>(std::move(done)), 0});
 }
 
@@ -141,7 +138,7 @@ void Service::route(Request& request, Origin&& origin) {
     owner = &view_.map()->owner_of(reach_.start);
     if (goes_in_pieces(request, reach_, *owner)) {
       if (view_.is_closed() && !request.own) return refuse(origin, stopping());
-      const Token token = add(request, owner->id, std::move(origin));
+      const Token token = add(request, owner->id, std::move(origin), Awaited::kHandler);
       const auto is_abandoned = [this, token] {
         const Pending* pending = pending_.find(token);
         return !pending || pending->origin.asker->is_abandoned();
@@ -162,8 +159,7 @@ void Service::route(Request& request, Origin&& origin) {
 
 void Service::hold(Request& request, PartitionId id, Origin origin) {
   SOMETIMES(request_waits_for_a_new_partition);
-  const Token token = add(request, id, std::move(origin));
-  pending_.find(token)->writes = false;  // nothing is proposed yet
+  const Token token = add(request, id, std::move(origin), Awaited::kElection);
   request.was_held = true;
   Held& held = held_.try_emplace(id, *host_.clock).first->second;
   held.requests.emplace_back(token, std::move(request));
@@ -193,7 +189,7 @@ void Service::await_intent(Token token, std::string_view intent, Timestamp age, 
   };
   const Pending& pending = *pending_.find(token);
   note_wait(pending.origin, Wait::kOtherClients);
-  const Time until = Deadline(pending.received, pending.timeout).end_of_wait();
+  const Time until = pending.deadline.end_of_wait();
   auto timer = std::make_unique<Timer>(*host_.clock);
   timer->start_at(std::max(host_.clock->now(), until), [=, this, intent = std::string(intent)] {
     SOMETIMES(wait_for_an_intent_times_out);
@@ -268,8 +264,8 @@ bool Service::has_unseen_timestamp(const Request& request) const {
 
 void Service::check_time(Request& request, Origin origin) {
   SOMETIMES(client_has_heard_more_than_its_node);
-  const Token token = add(request, kMetaPartition, std::move(origin));
-  const Time until = host_.clock->now() + timeout_of(request);
+  const Token token = add(request, kMetaPartition, std::move(origin), Awaited::kTimestamp);
+  const Time until = request.deadline.end();
   auto go_on = [this, token, request = std::move(request)](Timestamp) mutable {
     if (!pending_.find(token)) return;
     if (has_unseen_timestamp(request))
@@ -284,12 +280,13 @@ void Service::check_time(Request& request, Origin origin) {
 }
 
 void Service::send_via(NodeId node, Request&& request, Callback<void(Response&&)> done) {
+  set_deadline(request);
   send_via(node, request, Origin{make_counted<Once>(std::move(done)), 0});
 }
 
 void Service::send_via(NodeId node, const Request& request, Origin origin) {
   if (!view_.is_open()) return refuse(origin, starting());
-  const Token token = add(request, kMetaPartition, std::move(origin));
+  const Token token = add(request, kMetaPartition, std::move(origin), Awaited::kOtherNode);
   pending_.find(token)->forwarded_to = node;
   if (waits_in_vain(*pending_.find(token))) return stop_waiting(token);
   silence_of(node).on_request();
@@ -299,10 +296,12 @@ void Service::send_via(NodeId node, const Request& request, Origin origin) {
 
 void Service::send_to_leader(PartitionId partition, NodeId leader, Request&& request,
                              Callback<void(Response&&)> done) {
+  set_deadline(request);
   forward(request, partition, leader, Origin{make_counted<Once>(std::move(done)), 0});
 }
 
 void Service::send_to_loop(size_t loop, Request&& request, Callback<void(Response&&)> done) {
+  set_deadline(request);
   cross(request, loop, Origin{make_counted<Once>(std::move(done)), 0});
 }
 
@@ -336,7 +335,7 @@ void Service::dispatch(const Handler& handler, Request& request, Origin origin) 
     return call_at_leader(handler, request, id, std::move(origin));
   }
 
-  const Token token = add(request, id, std::move(origin));
+  const Token token = add(request, id, std::move(origin), Awaited::kHandler);
   if (!handler.reads_meta) return call(handler, token, request);
   // An earlier leader may have recorded this change already.
   ReadRequest roster{.partition = id,
@@ -359,14 +358,13 @@ void Service::call_at_leader(const Handler& handler, Request& request, Partition
   // The handler of a read queues it for the lock of a transaction.
   if (const partition::Kind* kind = partition::find_kind(request.kind()); kind && !kind->writes())
     note_wait(origin, Wait::kOtherClients);
-  request.timeout = std::min(request.timeout, kTimeoutMax);
-  call(handler, add(request, id, std::move(origin)), request);
+  call(handler, add(request, id, std::move(origin), Awaited::kHandler), request);
 }
 
 void Service::call(const Handler& handler, Token token, Request& request) {
-  const Pending* pending = pending_.find(token);
+  Pending* pending = pending_.find(token);
   if (!pending) return;
-  request.timeout = timeout_of(request);
+  pending->awaited = Awaited::kHandler;
   auto done = [this, &handler, token](Response&& response) {
     if (!pending_.find(token)) return;
     // Otherwise the writes that follow a new timestamp would get earlier versions for a while.
@@ -432,7 +430,7 @@ void Service::serve(Request& request, PartitionId id, Origin&& origin) {
     if (request.at == kFresh ||
         needs_new_timestamp(request, options_.limits.retention.get(), *host_.clock))
       return read_at_new_time(request, id, std::move(origin));
-    const Token token = add(request, id, std::move(origin));
+    const Token token = add(request, id, std::move(origin), Awaited::kMajority);
     if (request.at != kLatest) pending_.find(token)->at = request.at;
     if (can_queue(request))
       pending_.find(token)->queued_read = std::make_unique<Request>(request);
@@ -457,27 +455,34 @@ void Service::serve(Request& request, PartitionId id, Origin&& origin) {
   }
   if (request.age == kNoWait && links_.barrier->is_locked(id, command, request.ephemeral))
     return answer(origin, {.answer = Answer::kNotSet, .body = std::string(txn::kLockedBody)});
-  const Token token = add(request, id, std::move(origin));
+  const Token token = add(request, id, std::move(origin), Awaited::kMajority);
   if (request.age > kNoWait) pending_.find(token)->age = request.age;
   if (request.ephemeral || links_.time->is_fresh())
     return write(token, id, command, request.ephemeral);
   SOMETIMES(write_waits_for_the_time);
+  await(token, Awaited::kTimestamp);
   links_.time->freshen([this, token, id, waiting = std::move(command)]() mutable {
-    if (pending_.find(token)) write(token, id, waiting, /*ephemeral=*/false);
+    if (!pending_.find(token)) return;
+    await(token, Awaited::kMajority);
+    write(token, id, waiting, /*ephemeral=*/false);
   });
 }
 
 void Service::read(Token token, ReadRequest&& request) {
   auto accepted =
       partitions_.read(std::move(request),
-                       {.admit = [this, token] { return admit(token); },
+                       {.admit = [this, token] {
+                          if (Pending* confirmed = pending_.find(token))
+                            confirmed->awaited = Awaited::kLocalRead;
+                          return admit(token);
+                        },
                         .done = [this, token](Result<ReadAnswer>&& found) { on_read(token, std::move(found)); }});
   if (!accepted) on_read(token, fail(std::move(accepted.error())));
 }
 
 void Service::read_at_new_time(Request& request, PartitionId id, Origin origin) {
-  const Token token = add(request, id, std::move(origin));
-  const Time until = host_.clock->now() + timeout_of(request);
+  const Token token = add(request, id, std::move(origin), Awaited::kTimestamp);
+  const Time until = request.deadline.end();
   auto go_on = [this, token, until, request = std::move(request)](Timestamp now) mutable {
     if (!pending_.find(token)) return;
     const bool is_fresh_read = request.at == kFresh;
@@ -528,8 +533,8 @@ void Service::write(Token token, PartitionId id, partition::Command& command, bo
   }
   const auto its = std::make_shared<WriteBarrier::Write>(
       id, ephemeral, std::move(command), pending.age,
-      Deadline(pending.received, pending.timeout).end_of_wait());
-  pending.waits_for_keys = true;
+      pending.deadline.end_of_wait());
+  pending.awaited = Awaited::kKeys;
   links_.barrier->admit(*its, [this, token, its](std::optional<Response> refusal) {
     const auto done = [this, token, its](Result<partition::Reply>&& reply) {
       if (its->on_reply) its->on_reply(reply);
@@ -540,17 +545,17 @@ void Service::write(Token token, PartitionId id, partition::Command& command, bo
     if (refusal && !refusal->ok()) refusal->age = its->age;
     if (refusal) return finish(token, *std::move(refusal));
     admitted->age = its->age;
-    admitted->waits_for_keys = false;
+    admitted->awaited = Awaited::kMajority;
     its->ephemeral ? apply_ephemeral(its->partition, its->command, done)
                    : propose(its->partition, its->command, done);
   });
-  if (const Pending* queued = pending_.find(token); queued && queued->waits_for_keys)
+  if (const Pending* queued = pending_.find(token); queued && queued->awaited == Awaited::kKeys)
     note_wait(queued->origin, Wait::kOtherClients);
 }
 
 void Service::forward(Request& request, PartitionId id, NodeId leader, Origin origin) {
   note_wait(origin, Wait::kLeader);
-  const Token token = add(request, id, std::move(origin));
+  const Token token = add(request, id, std::move(origin), Awaited::kOtherNode);
   pending_.find(token)->forwarded_to = leader;
   pending_.find(token)->to_leader = true;
   request.forwarded = true;
@@ -599,6 +604,7 @@ void Service::on_refused(Token token, const partition::Reply& reply) {
     // The transaction is too large for one entry, or an earlier attempt has used a coordinator.
     Request request;
     request.command = std::move(refused->command);
+    request.deadline = pending_.find(token)->deadline;
     const Handler* handler = handlers_.find(request.kind());
     CHECK(handler && handler->serve);
     return call(*handler, token, request);
@@ -693,66 +699,6 @@ void Service::refuse(const Origin& origin, Error error, std::optional<PartitionI
   Response response{.error = std::move(error)};
   if (partition) response.route = route_of(*partition);
   answer(origin, std::move(response));
-}
-
-// --- deadlines ---
-
-Token Service::add(const Request& request, PartitionId partition, Origin&& origin,
-                   Duration deadline_grain) {
-  const Token token = pending_.add({.origin = std::move(origin),
-                                    .kind = request.kind(),
-                                    .handler = handlers_.find(request.kind()),
-                                    .partition = partition,
-                                    .writes = handlers_.writes(request.kind())});
-  Pending& added = *pending_.find(token);
-  added.received = host_.clock->now();
-  const Duration timeout = request.timeout > Duration() ? std::min(request.timeout, kTimeoutMax)
-                                                        : options_.request_timeout;
-  added.timeout = timeout;
-  const int64_t grain = deadline_grain.nanos();
-  const Time deadline =
-      Time::from_nanos(((added.received + timeout).nanos() / grain + 1) * grain);
-  // Long deadlines of short requests would pile up.
-  if (++dated_ > 2 * in_flight() + kEndedKept) forget_ended();
-  deadlines_[deadline].push_back(token);
-  if (deadline < timer_.deadline()) timer_.start_at(deadline, [this] { expire(); });
-  return token;
-}
-
-void Service::forget_ended() {
-  dated_ = 1;  // the one under way
-  for (auto it = deadlines_.begin(); it != deadlines_.end();) {
-    std::erase_if(it->second, [this](Token token) { return !pending_.find(token); });
-    dated_ += it->second.size();
-    it = it->second.empty() ? deadlines_.erase(it) : std::next(it);
-  }
-}
-
-void Service::expire() {
-  while (!deadlines_.empty() && deadlines_.begin()->first <= host_.clock->now()) {
-    const std::vector<Token> tokens = std::move(deadlines_.begin()->second);
-    deadlines_.erase(deadlines_.begin());
-    dated_ -= tokens.size();
-    for (Token token : tokens) {
-      const Pending* pending = pending_.find(token);
-      if (!pending) continue;
-      if (pending->unadmitted) {
-        finish(token, {.error = admission_timeout(*pending)});
-        continue;
-      }
-      SOMETIMES(request_expired);
-      const auto route = route_of(pending->partition);
-      if (pending->writes)
-        finish(token, {.error = {ErrorCode::kUnknown,
-                                 "the write was proposed but its outcome was not known in time"},
-                       .route = route});
-      else
-        finish(token, {.error = {ErrorCode::kTimeout,
-                                 "leadership could not be confirmed in time; is a majority up?"},
-                       .route = route});
-    }
-  }
-  if (!deadlines_.empty()) timer_.start_at(deadlines_.begin()->first, [this] { expire(); });
 }
 
 }  // namespace kahuna::node

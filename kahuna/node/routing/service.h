@@ -2,7 +2,8 @@
 //
 //   S1 an answer says "not done" only when that is provable; otherwise kUnknown;
 //   S2 a request that was forwarded to this node is never forwarded again;
-//   S3 every accepted request ends by its deadline;
+//   S3 every accepted request ends by its deadline, which is set once (runtime/deadline.h). The error of a
+//      timeout names what the request has waited for;
 //   S4 a node that is about to stop takes no new requests, and ends those it has first;
 //   S5 no client can use up the stamps: a request whose birth or watermark is further ahead of what
 //      this node has heard than all writes of many years is refused, and not heard. However many
@@ -35,6 +36,7 @@
 #include "kahuna/node/api/waiting.h"
 #include "kahuna/node/routing/leader_hints.h"
 #include "kahuna/node/routing/options.h"
+#include "kahuna/node/routing/timeouts.h"
 #include "kahuna/partition/format/map.h"
 #include "net/codec/silence.h"
 #include "runtime/counted.h"
@@ -62,7 +64,6 @@ class Service final : public FrontendApi {
   };
 
   static constexpr Duration kDeadlineGrain = Duration::millis(64);
-  static constexpr Duration kTimeoutMax = Duration::seconds(300);
   static constexpr Duration kHoldMax = Duration::millis(100);  // S7
 
   Service(Host& host, Partitions& partitions, HighWater& high_water, const RoutingOptions& options);
@@ -138,6 +139,7 @@ class Service final : public FrontendApi {
   void observe_span(ElectionFreeSpan span) { high_water_.observe_span(span); }
   // Hints learn from the answers to requests that others have sent to leader_of().
   void note_answer(PartitionId partition, NodeId asked, const Response& response);
+  Time now() const { return host_.clock->now(); }
   size_t in_flight() const { return pending_.size(); }
   size_t open_permits() const;
   size_t deadlines() const { return dated_; }
@@ -163,9 +165,11 @@ class Service final : public FrontendApi {
     bool writes = false;
     Timestamp at;  // of a read; 0: the latest
     Time received;
-    Duration timeout;
+    Deadline deadline;
+    Time due;  // it ends then, with the error for `awaited`
+    Awaited awaited{};
     Timestamp age;  // of a write that has queued
-    bool is_proposed = false, waits_for_keys = false;
+    bool is_proposed = false;
     std::unique_ptr<Request> queued_read = {};  // its handler takes it if it meets a due key
     std::unique_ptr<Request> unadmitted = {};   // it waits for admission
   };
@@ -182,7 +186,6 @@ class Service final : public FrontendApi {
   void on_admitted(Token token);
   void admit_withdrawn(const Request& withdrawal);
   void forget_unadmitted(Token token, const Request& request);
-  Error admission_timeout(const Pending& pending) const;
   // Whether the loop has its limit of admitted requests, and this one may not pass it.
   bool is_full(const Request& request) const;
   void note_wait(const Origin& origin, Wait wait);
@@ -205,11 +208,12 @@ class Service final : public FrontendApi {
   void cross(Request& request, size_t loop, Origin origin);
   void send_via(NodeId node, const Request& request, Origin origin);
   void finish_remote(Token token, Response&& response);
-  Duration timeout_of(const Request& request) const {
-    return request.timeout > Duration() ? request.timeout : options_.request_timeout;
-  }
-  Token add(const Request& request, PartitionId partition, Origin&& origin,
-            Duration deadline_grain = kDeadlineGrain);
+  // Each request that enters this loop gets its deadline here, unless it has one.
+  void set_deadline(Request& request) const;
+  Token add(const Request& request, PartitionId partition, Origin&& origin, Awaited awaited,
+            Time due = Time::max());
+  // The request ends at `due` from now on, or earlier if its deadline demands that.
+  void await(Token token, Awaited awaited, Time due = Time::max());
   void sample(const Request& request);
   void serve(Request& request, PartitionId partition, Origin&& origin);
   // Waits for the write's turn at its keys, and then calls one of the next two.
@@ -237,6 +241,7 @@ class Service final : public FrontendApi {
   void refuse(const Origin& origin, Error error,
               std::optional<PartitionId> partition = std::nullopt);
   void expire();
+  void time_out(Token token);
   void forget_ended();
   Error stopping() const;
 

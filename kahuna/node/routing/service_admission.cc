@@ -7,14 +7,12 @@
 #include "kahuna/node/api/withdrawal.h"
 #include "kahuna/node/routing/service.h"
 #include "runtime/probe.h"
-#include "runtime/reason.h"
 
 namespace kahuna::node {
 namespace {
 
 // A connection with so few requests may queue them also on a loop whose queue is full.
 constexpr size_t kFewRequests = 16;
-constexpr Duration kFineDeadlineGrain = Duration::millis(2);
 
 std::pair<uint64_t, uint64_t> operation_key(const Request& request) {
   return {request.command.operation.client, request.command.operation.sequence};
@@ -31,6 +29,7 @@ void Service::ask(Request&& request, CountedPtr<Responder> responder, uint64_t i
   Meter::Begun begun;
   if (responder->is_counted()) begun = meter_.begin(operation_of(request.kind()));
   request.crossings = 0;
+  set_deadline(request);
   Flow* flow = Flow::of(responder->account());
   Origin origin{std::move(responder), id, begun};
   if (!flow) {
@@ -64,17 +63,12 @@ void Service::await_admission(Request& request, Origin&& origin) {
   const Admission::Permit permit = origin.permit;
   if (unadmitted_ >= options_.requests_max && admission_->open_requests(permit) > kFewRequests)
     return refuse(origin, overloaded());
-  const Duration timeout = std::min(timeout_of(request), kTimeoutMax);
-  request.timeout = admission_->longest_wait(timeout);
-  // The refusal must leave before the client's timeout.
-  const bool is_tight = timeout - request.timeout < kDeadlineGrain * 2;
-  const Token token = add(request, kMetaPartition, std::move(origin),
-                          is_tight ? kFineDeadlineGrain : kDeadlineGrain);
-  request.timeout = timeout;
+  const Time until =
+      request.deadline.end_of_wait(now(), admission_->longest_wait(request.deadline.left(now())));
+  const Token token = add(request, kMetaPartition, std::move(origin), Awaited::kAdmission, until);
   if (request.kind() == partition::kLock) unadmitted_locks_.emplace(operation_key(request), token);
   Pending& pending = *pending_.find(token);
   const OperationId write = pending.writes ? request.command.operation : OperationId();
-  pending.writes = false;  // nothing is proposed yet
   pending.unadmitted = std::make_unique<Request>(std::move(request));
   ++unadmitted_;
   admission_->enqueue(permit, [this, token] { on_admitted(token); }, write);
@@ -82,19 +76,17 @@ void Service::await_admission(Request& request, Origin&& origin) {
 
 void Service::on_admitted(Token token) {
   const Pending& pending = *pending_.find(token);
-  const Duration waited = host_.clock->now() - pending.received;
-  if (waited > pending.timeout) {
+  if (now() > pending.due) {
     admission_->count_timeout();
-    return finish(token, {.error = admission_timeout(pending)});
+    return time_out(token);
   }
-  if (!handlers_.writes(pending.kind) && is_unwanted(*pending.unadmitted, *pending.origin.asker)) {
+  if (!pending.writes && is_unwanted(*pending.unadmitted, *pending.origin.asker)) {
     SOMETIMES(abandoned_read_leaves_admission);
     return finish(token, {.error = abandoned_read()});
   }
   Pending admitted = pending_.take(token);
   Request& request = *admitted.unadmitted;
   forget_unadmitted(token, request);
-  request.timeout = std::max(request.timeout - waited, Duration::micros(1));
   ask(request, std::move(admitted.origin));
   consider_idle();
 }
@@ -115,17 +107,6 @@ void Service::forget_unadmitted(Token token, const Request& request) {
   const auto [first, end] = unadmitted_locks_.equal_range(operation_key(request));
   unadmitted_locks_.erase(
       std::find_if(first, end, [token](const auto& each) { return each.second == token; }));
-}
-
-Error Service::admission_timeout(const Pending& pending) const {
-  SOMETIMES(admission_times_out);
-  return {ErrorCode::kOverloaded, Reason::kQueueTimeout,
-          admission_->is_throttled(pending.origin.permit)
-              ? "the user's rate limit has delayed the request for too long; nothing was done. "
-                "Send less, or raise the limit with 'kahuna limit set'"
-              : "node '" + options_.name +
-                    "' is overloaded, and the request has waited for too long; nothing was done. "
-                    "Send fewer requests at a time"};
 }
 
 size_t Service::open_permits() const {

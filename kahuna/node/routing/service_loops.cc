@@ -28,6 +28,7 @@ void Service::cross(Request& request, size_t loop, Origin origin) {
 
 void Service::on_loop_request(NodeId via, Request& request, CountedPtr<Responder> responder,
                               Token token) {
+  set_deadline(request);
   Origin origin{std::move(responder), token};
   via ? send_via(via, request, std::move(origin)) : ask_admitted(request, std::move(origin));
 }

@@ -17,7 +17,7 @@ class Scripts::Unit final : public TxnUnit {
     may_have_run = job_->may_have_run;
     no_wait = job_->no_wait;
     is_ephemeral = job_->is_ephemeral();
-    deadline = std::min(job_->deadline, job_->request_deadline.end_of_wait());
+    deadline = std::min(job_->deadline, job_->request.deadline.end_of_wait());
     observed = job_->request.command.heard;
     bytes = job_->request.command.body.size();
     if (!job_->settings.locks) written = job_->written;

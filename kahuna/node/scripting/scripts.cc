@@ -188,9 +188,8 @@ void Scripts::begin(Request&& request, const std::string& hash, Program program,
   if (Caller* caller = job->request.caller.get())
     if (auto allowed = authorize(*caller, *job->program, job->parameters); !allowed)
       return job->done(refused(std::move(allowed.error())));
-  job->deadline = world_.host.clock->now() +
-                  std::min(Duration::millis(settings->timeout_ms), job->request.timeout);
-  job->request_deadline = Deadline(world_.host.clock->now(), job->request.timeout);
+  job->deadline = std::min(world_.host.clock->now() + Duration::millis(settings->timeout_ms),
+                           job->request.deadline.end());
   job->level = world_.service.view().level();
   job->no_wait = (*body)->no_wait();
   job->is_unit = !is_plain(*job->program);

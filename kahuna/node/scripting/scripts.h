@@ -79,7 +79,6 @@ class Scripts {
     std::vector<std::string> keys, written;       // persistent ones, as far as the text names them
     bool has_one_bucket = true;                   // of ephemeral keys
     SemanticLevel level;                          // the cluster's, when it has arrived
-    Deadline request_deadline;
     Time deadline;
     bool may_have_run = false;  // as in TxnUnit
     bool is_unit = false;

@@ -293,7 +293,7 @@ Result<Response> AutomaticLocks::acquire(Suspend s, Call& call, Time deadline) {
                                     .has_locks = claims->has_locks(),
                                     .no_wait = claims->no_wait(),
                                     .is_speculative = claims->has_no_writes()},
-                          .until = end_of_wait(request, deadline)};
+                          .until = end_of_wait(request)};
   std::vector<CheckedRead> reads;
   std::vector<txn::LockRange> met;
   const txn::LockTable* table = locks_.table(request.partition);

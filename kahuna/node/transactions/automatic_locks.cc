@@ -1,7 +1,6 @@
 #include "kahuna/node/transactions/automatic_locks.h"
 
 #include "kahuna/txn/timeline.h"
-#include "runtime/deadline.h"
 #include "schemas/body.h"
 #include "schemas/txn_generated.h"
 
@@ -36,7 +35,7 @@ AutomaticLocks::AutomaticLocks(Fibers& fibers, Service& service, Timestamps& tim
 }
 
 void AutomaticLocks::spawn(Step step, Call&& call) {
-  const Time deadline = now() + call.request.timeout;
+  const Time deadline = call.request.deadline.end();
   fibers_.spawn(
       "lock", [this, step, deadline, its = std::make_shared<Call>(std::move(call))](Suspend s) {
         Result<Response> response = (this->*step)(s, *its, deadline);
@@ -45,11 +44,6 @@ void AutomaticLocks::spawn(Step step, Call&& call) {
             response = fail(std::move(room.error()));
         its->done(response ? *std::move(response) : Response{.error = std::move(response.error())});
       });
-}
-
-Time AutomaticLocks::end_of_wait(const Request& request, Time deadline) {
-  const Time received = deadline - request.timeout;
-  return Deadline(received, request.timeout).end_of_wait(received, kWaitMax);
 }
 
 TxnLocks::Outcome AutomaticLocks::lock(Suspend s, PartitionId partition, txn::LockRequest request) {

@@ -33,7 +33,9 @@ class AutomaticLocks {
   class Claiming;
 
   Time now() const { return fibers_.clock().now(); }
-  static Time end_of_wait(const Request& request, Time deadline);
+  Time end_of_wait(const Request& request) const {
+    return request.deadline.end_of_wait(now(), kWaitMax);
+  }
   TxnLocks::Outcome lock(Suspend s, PartitionId partition, txn::LockRequest request);
   // Waits for the earlier writes of these positions, and returns their newest version.
   Result<Timestamp> newest_version(Suspend s, PartitionId partition,

@@ -64,7 +64,7 @@ Result<Response> AutomaticLocks::read(Suspend s, Call& call, Time deadline) {
   request.forwarded = false;
   if (value.empty()) {
     // Its snapshot cannot move, so it may need the lock for its next attempt.
-    txn::LockRequest wanted = read_lock(request, age, 0, end_of_wait(request, deadline));
+    txn::LockRequest wanted = read_lock(request, age, 0, end_of_wait(request));
     wanted.terms.validates = true;
     wanted.terms.lasts = txn::kShortLock / 4;  // it may wait in a cycle, and never releases
     (void)lock(s, partition, std::move(wanted));
@@ -83,7 +83,7 @@ Result<Response> AutomaticLocks::read(Suspend s, Call& call, Time deadline) {
   }
   age = (*queue)->age() != 0 ? Timestamp((*queue)->age()) : locks_.new_age();
   const uint32_t depth = (*queue)->locks() + ((*queue)->has_claimed() ? txn::kLastClaimDepth : 0);
-  txn::LockRequest wanted = read_lock(request, age, depth, end_of_wait(request, deadline));
+  txn::LockRequest wanted = read_lock(request, age, depth, end_of_wait(request));
   if (!(*queue)->has_claimed()) wanted.terms.lasts = locks_.read_lock_lasts(wanted.ranges[0].from);
   TxnLocks::Outcome locked = lock(s, partition, std::move(wanted));
   Result<Response> response = fail(locked.error());
@@ -170,7 +170,6 @@ Result<Response> AutomaticLocks::read_in_turn(Suspend s, Call& call, Time deadli
   }
   request.own = true;
   request.forwarded = false;
-  request.timeout = std::max(deadline - now(), Duration::millis(1));
   // One attempt: the sender's own rules decide about another.
   return await<Response>(s, [&](auto done) {
     service_.ask(std::move(request),

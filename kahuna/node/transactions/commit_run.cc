@@ -57,7 +57,7 @@ CommitRun::CommitRun(Suspend fiber, const CommitWorld& world, const Request& req
       request_(request),
       body_(body),
       id_(id),
-      deadline_(Deadline(now(), request.timeout).end_of_wait()),
+      deadline_(request.deadline.end_of_wait()),
       age_(body.age() != 0 ? Timestamp(body.age()) : world.locks.new_age()),
       ephemeral_(world.messages, world.map, request, body) {}
 

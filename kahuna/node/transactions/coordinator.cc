@@ -79,7 +79,7 @@ void Coordinator::read(Call&& call) {
 
 void Coordinator::confirm(Call&& call) {
   serve(std::move(call), [this](Suspend s, Request& request) {
-    const Time deadline = host_.clock->now() + request.timeout;
+    const Time deadline = request.deadline.end();
     return serve_confirm(s, new_check(request.age, deadline), timestamps_, request);
   });
 }
@@ -95,7 +95,7 @@ Response Coordinator::serve_txn_read(Suspend s, const Request& request) {
   };
   if (earlier.size() > kEarlierReadsMax || std::ranges::any_of(earlier, is_of_meta))
     return {.error = {ErrorCode::kInvalid, "the transaction is malformed"}};
-  const Time deadline = host_.clock->now() + request.timeout;
+  const Time deadline = request.deadline.end();
   Response response{.answer = Answer::kNotFound};
   // The read takes the timestamp, since it may have to follow the expiry of its key.
   if (!(*body)->checks_only())

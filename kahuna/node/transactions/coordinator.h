@@ -39,7 +39,7 @@ class Coordinator {
         resolver_(host, router, map),
         ids_(host, "coordinator") {}
 
-  // `request.timeout` bounds the whole transaction.
+  // `request.deadline` bounds the whole transaction.
   void commit(Call&& call);
   // For a transaction in pieces (large_commit.h). Null: they are lost.
   void commit(Call&& call, std::shared_ptr<const Uploaded> uploaded);

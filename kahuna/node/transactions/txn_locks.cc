@@ -215,7 +215,7 @@ void TxnLocks::serve(Request&& request, Callback<void(Response&&)> done) {
                              .lasts = lasts_ms > 0 ? Duration::millis(lasts_ms) : kLasts,
                              .no_wait = lock.firm() || request.age == kNoWait,
                              .yields = lock.yields()};
-  acquire(partition, {terms, {range}, piece, Deadline(now(), request.timeout).end_of_wait()},
+  acquire(partition, {terms, {range}, piece, request.deadline.end_of_wait()},
           [owner, done = std::move(done)](const Outcome& outcome) mutable {
             if (outcome.end == End::kGranted)
               return done(lock_response(Answer::kDone, {0, owner.session}));

@@ -109,6 +109,7 @@ void Arrivals::on_frame(codec::FrameConnection& connection, codec::FrameKind kin
   const uint64_t id = connection.tag;
   Session& session = sessions_.find(id)->second;
   session.last_frame = host_.clock->now();
+  const Time began = session.slow_frame.on_frame(session.last_frame);
   if (!session.is_established && !session.leaving && !handshakes_)
     move_later(session, 0, {.stage = HandshakeResult::Stage::kSecured});
   if (session.leaving) {
@@ -120,18 +121,25 @@ void Arrivals::on_frame(codec::FrameConnection& connection, codec::FrameKind kin
     return handshake(session, id, payload);
   if (!session.is_established && kind == codec::FrameKind::kRelay)
     handshakes_->on_relay_request(connection, payload);
-  if (!session.is_established || !take(session, kind, payload)) sessions_.erase(id);
+  if (!session.is_established || !take(session, kind, payload, began)) sessions_.erase(id);
 }
 
-bool Arrivals::take(Session& session, codec::FrameKind kind, ByteView payload) {
+void Arrivals::on_partial_frame(codec::FrameConnection& connection) {
+  Session& session = sessions_.find(connection.tag)->second;
+  if (!session.slow_frame.on_part(host_.clock->now()) || !session.is_established) return;
+  SOMETIMES(node_receives_a_slow_frame);
+  (void)connection.send(codec::FrameKind::kPong, codec::kReceiving);  // the next one may find room
+}
+
+bool Arrivals::take(Session& session, codec::FrameKind kind, ByteView payload, Time began) {
   if (kind == codec::FrameKind::kPing) {
     if (session.role == wire::Role::Client && session.client)
-      return session.client->on_frame(kind, payload).has_value();
+      return session.client->on_frame(kind, payload, began).has_value();
     if (!session.connection->send(codec::FrameKind::kPong, {})) close_soon(session.connection->tag);
     return true;
   }
   if (kind == codec::FrameKind::kRequest)
-    return session.client && session.client->on_frame(kind, payload).has_value();
+    return session.client && session.client->on_frame(kind, payload, began).has_value();
   if (kind != codec::FrameKind::kPeer || session.role != wire::Role::Node) return false;
   const wire::PeerBatch* batch = decode_peer_batch(payload);
   if (!batch) return false;

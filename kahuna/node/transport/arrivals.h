@@ -16,6 +16,7 @@
 #include "kahuna/node/api/frontend.h"
 #include "kahuna/node/transport/options.h"
 #include "kahuna/node/transport/wire.h"
+#include "net/codec/slow_frame.h"
 #include "net/codec/tls.h"
 #include "runtime/shared_count.h"
 #include "runtime/timer.h"
@@ -111,6 +112,7 @@ class Arrivals final : public codec::FrameConnection::Owner {
     SharedCount::Unit counted;
     std::unique_ptr<HandshakeResult> leaving;  // it moves at the end of this turn
     Time last_frame;                           // last frame, or when it was accepted
+    codec::SlowFrame slow_frame;
     bool hears_members = false;
     // The revision of the last member list sent, if any.
     std::optional<Revision> notified;
@@ -118,9 +120,10 @@ class Arrivals final : public codec::FrameConnection::Owner {
 
   void on_frame(codec::FrameConnection& connection, codec::FrameKind kind,
                 ByteView payload) override;
+  void on_partial_frame(codec::FrameConnection& connection) override;
   void on_disconnect(codec::FrameConnection& connection, Error reason) override;
   // False: the connection is to be closed.
-  bool take(Session& session, codec::FrameKind kind, ByteView payload);
+  bool take(Session& session, codec::FrameKind kind, ByteView payload, Time began);
   void handshake(Session& session, uint64_t id, ByteView payload);
   Session& add(std::unique_ptr<Stream> stream, SharedCount::Unit counted);
   size_t choose_loop(const Hello& hello);

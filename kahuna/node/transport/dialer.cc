@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/node/transport/relays.h"
+#include "net/codec/slow_frame.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 
@@ -156,8 +157,12 @@ void Dialer::drop(std::string why) {
   hooks_.on_down(*this);
 }
 
+void Dialer::on_partial_frame(codec::FrameConnection&) {
+  if (up_) liveness_.on_heard();
+}
+
 void Dialer::on_frame(codec::FrameConnection&, codec::FrameKind kind, ByteView payload) {
-  if (kind == codec::FrameKind::kPong)
+  if (kind == codec::FrameKind::kPong && !codec::says_receiving(payload))
     if (const auto age = liveness_.ping_age()) round_trips_.note(*age);
   if (up_) liveness_.on_heard();
   if (up_) hooks_.on_heard(*this);

@@ -90,6 +90,7 @@ class Dialer final : public codec::FrameConnection::Owner {
   PeerBatchBuilder outbox;           // this turn's messages; the owner sends it
   std::unique_ptr<Dialer> requests;  // null: it is for requests itself
 
+  void on_partial_frame(codec::FrameConnection& connection) override;
   void on_frame(codec::FrameConnection& connection, codec::FrameKind kind,
                 ByteView payload) override;
   void on_disconnect(codec::FrameConnection& connection, Error reason) override;

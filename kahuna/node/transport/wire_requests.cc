@@ -54,13 +54,21 @@ ByteView bytes_of(const flatbuffers::FlatBufferBuilder& builder) {
   writer.bytes(value, item.record.value);
 }
 
+Deadline deadline_of(const wire::Request& request, Time received) {
+  if (request.timeout_us() == 0) return {};
+  const Duration timeout = Duration::micros(static_cast<int64_t>(
+      std::min(request.timeout_us(), static_cast<uint64_t>(Deadline::kTimeoutMax.micros()))));
+  if (request.margin_us() == 0) return {received, timeout};
+  return {received, timeout, Duration::micros(request.margin_us())};
+}
+
 }  // namespace
 
 // Of the request's kind.
 static constexpr uint8_t kEphemeralBit = 128;
 static constexpr uint8_t kHidesVersions = 16;  // of its flags
 
-[[gnu::flatten]] void read_request(const wire::Request& r, Request& request) {
+[[gnu::flatten]] void read_request(const wire::Request& r, Time received, Request& request) {
   partition::Command& c = request.command;
   const auto kind = static_cast<uint8_t>(r.kind());
   request.ephemeral = (kind & kEphemeralBit) != 0;
@@ -85,8 +93,8 @@ static constexpr uint8_t kHidesVersions = 16;  // of its flags
   assign_all(request.cursor, view_of(r.cursor()));
   request.limit = r.limit();
   request.partition = PartitionId(r.partition());
-  request.timeout = Duration::micros(static_cast<int64_t>(
-      std::min<uint64_t>(r.timeout_us(), static_cast<uint64_t>(INT64_MAX / 1000))));
+  request.timeout = {};
+  request.deadline = deadline_of(r, received);
   request.forwarded = r.forwarded();
   request.at = r.at() != 0 ? Timestamp(r.at()) : kLatest;
   request.age = Timestamp(r.age());
@@ -106,7 +114,7 @@ static constexpr uint8_t kHidesVersions = 16;  // of its flags
   request.caller.reset();
 }
 
-[[gnu::flatten]] ByteView encode(const Request& request, uint64_t id, Watermark watermark,
+[[gnu::flatten]] ByteView encode(const Request& request, uint64_t id, Watermark watermark, Time now,
                                  flatbuffers::FlatBufferBuilder& b) {
   clear_builder(b);
   const partition::Command& c = request.command;
@@ -124,15 +132,17 @@ static constexpr uint8_t kHidesVersions = 16;  // of its flags
       (c.conditions.if_value ? kIfValue : 0) | (c.conditions.if_revision ? kIfRevision : 0) |
       (request.hides_versions ? kHidesVersions : 0) | (request.inspects ? kInspects : 0) |
       (request.takes_headers ? kTakesHeaders : 0);
+  const Duration left = request.deadline ? request.deadline.left(now) : request.timeout;
   b.Finish(wire::CreateRequest(
       b, id, wire::RequestKind(uint8_t(c.kind) | (request.ephemeral ? kEphemeralBit : 0)), key,
       value, c.operation.client, c.operation.sequence, c.operation.birth.value(), watermark.value(),
       static_cast<uint8_t>(flags), compare, c.conditions.if_revision.value_or(Revision(0)).value(),
-      request.limit, cursor, static_cast<uint64_t>(request.timeout.micros()), request.forwarded,
+      request.limit, cursor, static_cast<uint64_t>(left.micros()), request.forwarded,
       request.partition.value(), body, c.heard.value(),
       request.at == kLatest ? 0 : request.at.value(), request.age.value(), request.again,
       confirmation, static_cast<uint32_t>(request.client.connection), request.client.work_us,
-      request.client.user, request.client.is_greedy));
+      request.client.user, request.client.is_greedy,
+      static_cast<uint32_t>(request.deadline.margin().micros())));
   return bytes_of(b);
 }
 

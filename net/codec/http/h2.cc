@@ -181,6 +181,11 @@ void H2Protocol::refuse(H2Stream& stream, int status, std::string_view text) {
 void H2Protocol::on_body(H2Stream& stream, ByteView bytes) {
   stream.progress_bytes += bytes.size();
   if (stream.exchange) stream.exchange->on_body(bytes);
+  // The client's own pings wait behind a slow message, so it needs another sign of life.
+  if (!stream.exchange || stream.exchange->kept_bytes().value_or(0) == 0)
+    stream.slow_message = {};
+  else if (stream.slow_message.on_part(transport_.now()))
+    nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, octets(kKeepAlivePing));
   if (stream.is_left_over()) stream.dropped_bytes += bytes.size();
   if (stream.is_left_over() && stream.dropped_bytes > kDroppedBytesMax)
     nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, stream.id, NGHTTP2_NO_ERROR);

@@ -3,6 +3,7 @@
 
 #include "net/codec/http/h2.h"
 #include "net/codec/http/outbox.h"
+#include "net/codec/slow_frame.h"
 
 namespace kahuna::gateway::http {
 
@@ -23,6 +24,7 @@ struct H2Stream {
   size_t dropped_bytes = 0;  // of the body, behind the end of the response
   size_t paused_bytes = 0;   // that the client may send again once the body is resumed
   size_t running_bytes = 0;  // its part of H2Protocol::running_bytes_
+  codec::SlowFrame slow_message;
   bool is_body_paused = false, request_ended = false;
 
   // The response.

@@ -124,6 +124,7 @@ class Request(Table):
     work_us: int = 0
     user: int = 0
     greedy: bool = False
+    margin_us: int = 0
     LAYOUT = (
         ("id", 0, "Q"),
         ("kind", 1, "B"),
@@ -150,6 +151,7 @@ class Request(Table):
         ("work_us", 23, "I"),
         ("user", 24, "Q"),
         ("greedy", 25, "?"),
+        ("margin_us", 26, "I"),
     )
 
 

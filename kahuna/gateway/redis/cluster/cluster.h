@@ -28,7 +28,7 @@ class Cluster : public Requests {
       : Requests(its_host, its_fibers, its_service, "redis", timeout),
         counters(its_counters),
         leader_timeout_(timeout) {
-    router.wait_in_queues(timeout);
+    router.wait_in_queues();
   }
 
   Duration timeout() const { return leader_timeout_; }

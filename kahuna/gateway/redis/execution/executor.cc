@@ -210,7 +210,7 @@ Executor::Executor(ServerContext& context) : context_(context) {
 void Executor::serve(node::Call&& call) {
   Cluster& cluster = context_.cluster;
   // The unit ends early enough for a response that says that it had no effect.
-  const Time deadline = Deadline(cluster.host.clock->now(), call.request.timeout).end_of_wait();
+  const Time deadline = call.request.deadline.end_of_wait();
   const auto pending =
       std::make_shared<Pending>(std::move(call),
                                 MemoryCharge(make_counted<MemoryAccount>(

@@ -71,9 +71,8 @@ void FollowServer::serve(node::Call&& call) {
   cluster.spawn("redis follow", [this, &cluster, call = std::move(call)](Suspend s) mutable {
     const Clock& clock = *cluster.host.clock;
     s.set_charge(std::make_shared<MemoryCharge>(new_charge(cluster)));
-    s.charge()->set_abandoned_check([&clock, until = clock.now() + (call.request.timeout / 2)] {
-      return clock.now() >= until;
-    });
+    const Time until = clock.now() + (call.request.deadline.left(clock.now()) / 2);
+    s.charge()->set_abandoned_check([&clock, until] { return clock.now() >= until; });
     const std::optional<follow::Request> request =
         follow::decode_request(call.request.command.body);
     Result<follow::Response> response =

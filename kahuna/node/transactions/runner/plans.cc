@@ -139,7 +139,7 @@ class PlanUnit final : public TxnUnit {
     }
     no_wait = request.age == kNoWait;
     age = request.age;
-    deadline = Deadline(now, request.timeout).end_of_wait();
+    deadline = request.deadline.end_of_wait();
     observed = request.command.heard;
     bytes = request.command.body.size();
     for (const std::string& position : partition::positions_written(request.command))
@@ -228,7 +228,7 @@ class PlanUnit final : public TxnUnit {
     const MemoryCharge& pieces = uploaded_->charge;
     Error refusal = refusal_for_request(no_memory(), pieces.account(), kCopies * pieces.bytes());
     if (!is_beyond_memory_budget(refusal)) return batch.commit(std::move(how));
-    batch.sender().limits.refusals_for = call_.request.timeout;
+    batch.sender().limits.refusals_for = Deadline::kTimeoutMax;
     auto committed = batch.commit(std::move(how));
     if (committed || committed.error().reason != Reason::kNoMemory ||
         committed.error().code != ErrorCode::kOverloaded)
