@@ -170,6 +170,7 @@ add_executable(behaviours_driver clients/drivers/driver.cc)
 target_link_libraries(behaviours_driver PRIVATE kahuna::client)
 target_precompile_headers(behaviours_driver REUSE_FROM kahuna_precompiled)
 kahuna_script_test(clients_behaviours clients/behaviours.py ${server} $<TARGET_FILE:behaviours_driver> PACKAGES npm COVERS clients kahuna/client)
+kahuna_script_test(clients_slow_link clients/slow_link.py ${server} PACKAGES npm COVERS clients)
 kahuna_script_test(clients_balanced clients/balanced.py ${server} PACKAGES npm COVERS clients)
 
 kahuna_command_test(report COMMAND report/run ${server} LABELS sim report WAITS SLOW PACKAGES chromium COVERS sim/run)

@@ -15,18 +15,19 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/peer"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "kahuna/api/v1"
 )
 
-// A node that does not answer in this time is left. It doubles once all nodes were tried.
+// After so long without an answer or moving bytes, a copy of the request goes to another node. It
+// doubles with each such copy.
 const attemptTimeout = 2 * time.Second
 
-// With less time left, a write could get its turn too late to learn its outcome.
-const queueAgainMin = time.Second
+// A write that was refused is not sent again in the last fifth of its timeout, or in this last part
+// if it is shorter. The answer could come too late, and turn the refusal into an unknown outcome.
+const marginMax = time.Second
 
 // Replies are stored for 15 seconds. So an id with such a watermark outlasts the default timeout.
 const watermarkAgeMax = 5 * time.Second
@@ -40,16 +41,17 @@ type response interface {
 
 // operation is one call over all its attempts.
 type operation struct {
-	client   *Client
-	method   string
-	request  proto.Message
-	idField  protoreflect.FieldDescriptor // nil: the call only reads, or has its id already
-	wait     time.Duration                // for which the server may keep the request
-	hasID    bool                         // idField is set
-	inDoubt  bool                         // an attempt may have been executed
-	reason   Reason                       // of the last attempt
-	age      string                       // its place in a queue
-	oldNodes []string                     // the endpoints that have failed the nodeCheck
+	client     *Client
+	method     string
+	request    proto.Message
+	idField    protoreflect.FieldDescriptor // nil: the call only reads, or has its id already
+	wait       time.Duration                // for which the server may keep the request
+	hasID      bool                         // idField is set
+	mayHaveRun bool                         // a copy of a write has ended without a refusal
+	copies     openCopies
+	reason     Reason   // of the last attempt
+	age        string   // its place in a queue
+	oldNodes   []string // the endpoints that have failed the nodeCheck
 
 	// Of a script. Its node ends it by the usual deadline, unless it turns out to be large.
 	usual   context.Context
@@ -75,6 +77,10 @@ func callAndWait[T any, P interface {
 	return reply, o.run(ctx, reply)
 }
 
+func (o *operation) inDoubt() bool {
+	return o.mayHaveRun || o.idField != nil && o.copies.areOpen()
+}
+
 func (o *operation) run(ctx context.Context, reply response) error {
 	c := o.client
 	lifetime := c.lifetime(ctx)
@@ -95,26 +101,38 @@ func (o *operation) run(ctx context.Context, reply response) error {
 	}
 	ctx, cancel = c.bound(ctx, wait+extra)
 	defer cancel()
-	last, reason := errors.New("the call was not sent"), Reason("")
+	defer o.copies.drop()
+	deadline, _ := usual.Deadline()
+	lastSend := deadline.Add(-min(deadline.Sub(began)/5, marginMax))
+	last, reason, idleMax := errors.New("the call was not sent"), Reason(""), attemptTimeout
 	for attempts := 0; ctx.Err() == nil && lifetime.Err() == nil; attempts++ {
 		rounds := attempts / len(c.pool.endpoints)
-		isFinal, err := o.attempt(ctx, reply, attemptTimeout<<min(rounds/2, 3)+o.wait+extra)
+		isFinal, err := o.attempt(ctx, reply, idleMax+o.wait+extra)
 		if isFinal {
 			return err
+		}
+		if errors.Is(err, errUnanswered) {
+			idleMax *= 2
 		}
 		if ctx.Err() == nil || attempts == 0 {
 			last, reason = err, o.reason
 		}
 		// No node has begun the work that the extra time is for.
-		if usual.Err() != nil && !o.inDoubt || isScript && !o.isLarge.Load() && time.Since(began)+o.wait > c.timeout {
+		if usual.Err() != nil && !o.inDoubt() || isScript && !o.isLarge.Load() && time.Since(began)+o.wait > c.timeout {
 			ctx = usual
 		}
-		if o.reason != ReasonQueueTimeout {
-			if rounds > 0 {
-				pause(ctx, rounds)
+		hasQueued := o.reason == ReasonQueueTimeout
+		if rounds > 0 && !hasQueued {
+			pause(ctx, rounds)
+		}
+		if (o.idField != nil || hasQueued) && !o.mayHaveRun && time.Now().After(lastSend) {
+			if done := o.collect(ctx); done != nil {
+				_, err = o.judge(ctx, done, reply)
+				return err
 			}
-		} else if deadline, _ := usual.Deadline(); !o.inDoubt && time.Until(deadline) < queueAgainMin {
-			return withReason(fmt.Errorf("%w: %w; last: %v", ErrUnavailable, context.DeadlineExceeded, err), o.reason)
+			if !o.mayHaveRun {
+				break
+			}
 		}
 	}
 	if lacksHTTP2(last) {
@@ -123,11 +141,11 @@ func (o *operation) run(ctx context.Context, reply response) error {
 	if len(o.oldNodes) > 0 && !errors.Is(last, errOldNode) {
 		last = fmt.Errorf("%v; %w", last, o.oldNodesError())
 	}
-	cause := context.Cause(ctx)
+	cause := cmp.Or(context.Cause(ctx), context.DeadlineExceeded)
 	if lifetime.Err() != nil {
 		cause = ErrClosed
 	}
-	if !o.inDoubt {
+	if !o.inDoubt() {
 		return withReason(fmt.Errorf("%w: %w; last: %v", ErrUnavailable, cause, last), reason)
 	}
 	if reason == ReasonQueueTimeout { // it promises that nothing was done
@@ -157,41 +175,55 @@ func (o *operation) whileAnswered(attempt context.Context, end context.CancelFun
 	}
 }
 
-func (o *operation) attempt(call context.Context, reply response, timeout time.Duration) (isFinal bool, err error) {
+func (o *operation) attempt(call context.Context, reply response, idleMax time.Duration) (isFinal bool, err error) {
 	c := o.client
 	o.reason = ""
 	link, err := c.pool.acquire(o.wait > 0)
 	if err != nil {
 		return false, err
 	}
-	defer c.pool.release(link)
-	ctx, unbind := alsoEndedBy(c.signed(call), link.inUse)
-	defer unbind()
+	ctx, end := alsoEndedBy(c.signed(call), link.inUse)
 	if o.age != "" {
 		ctx = metadata.AppendToOutgoingContext(ctx, "kahuna-age", o.age)
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
 	if o.usual != nil {
-		go o.whileAnswered(ctx, cancel, link)
+		go o.whileAnswered(ctx, end, link)
 	}
-	var trailer metadata.MD
-	var reached peer.Peer
-	needsCluster := o.method != pb.Cluster_Status_FullMethodName
-	if needsCluster {
-		if err = link.checkNode(ctx); err == nil {
-			err = c.cluster.learn(ctx, link)
-		} else if errors.Is(err, errOldNode) {
+	if unsent := o.prepare(ctx, link, idleMax); unsent.err != nil {
+		defer c.pool.release(link)
+		defer end()
+		if errors.Is(unsent.err, errOldNode) {
 			return o.onOldNode(link)
 		}
+		return o.judge(call, &unsent, reply)
 	}
-	if err == nil && o.idField != nil && !o.hasID {
-		err = o.takeID(ctx, link, grpc.Trailer(&trailer))
+	ended := o.await(o.send(ctx, end, link, reply), idleMax)
+	if ended == nil {
+		c.pool.leave(link)
+		return false, errUnanswered
 	}
-	if err == nil {
-		trailer = nil // that of takeID says nothing about the write
-		err = link.conn.Invoke(c.cluster.named(ctx), o.method, o.request, reply, grpc.Trailer(&trailer), grpc.Peer(&reached))
+	return o.judge(call, ended, reply)
+}
+
+// prepare checks the node, and gives a write its id. The result has an error if the request cannot be sent.
+func (o *operation) prepare(ctx context.Context, l *link, timeout time.Duration) requestCopy {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	unsent := requestCopy{link: l}
+	if o.method != pb.Cluster_Status_FullMethodName {
+		if unsent.err = l.checkNode(ctx); unsent.err == nil {
+			unsent.err = o.client.cluster.learn(ctx, l)
+		}
 	}
+	if unsent.err == nil && o.idField != nil && !o.hasID {
+		unsent.err = o.takeID(ctx, l, grpc.Trailer(&unsent.trailer))
+	}
+	return unsent
+}
+
+// judge reads the end of a copy. After a success `reply` has its answer.
+func (o *operation) judge(call context.Context, ended *requestCopy, reply response) (isFinal bool, err error) {
+	c, link, trailer, err := o.client, ended.link, ended.trailer, ended.err
 	o.reason = reasonIn(trailer)
 	if err == nil || first(trailer, "kahuna-outcome") != "" {
 		link.answers.Add(1)
@@ -201,7 +233,11 @@ func (o *operation) attempt(call context.Context, reply response, timeout time.D
 		}
 	}
 	if err == nil {
-		if needsCluster {
+		if o.copies.drop(); ended.reply != reply {
+			proto.Reset(reply)
+			proto.Merge(reply, ended.reply)
+		}
+		if o.method != pb.Cluster_Status_FullMethodName {
 			c.cluster.onServed()
 		}
 		if c.cluster.id.Load() != nil {
@@ -214,10 +250,11 @@ func (o *operation) attempt(call context.Context, reply response, timeout time.D
 	}
 	// Every attempt gets a stored refusal, and a lost store leaves nothing of an earlier one.
 	if first(trailer, "kahuna-stored") != "" || o.reason == reasonStoreLost {
-		o.inDoubt = false
+		o.mayHaveRun = false
+		o.copies.drop()
 	}
 	switch outcome := first(trailer, "kahuna-outcome"); {
-	case outcome == "id-too-old" && !o.inDoubt && o.idField != nil:
+	case outcome == "id-too-old" && !o.inDoubt() && o.idField != nil:
 		o.hasID = false
 		return false, err
 	case outcome == "result-lost":
@@ -231,8 +268,8 @@ func (o *operation) attempt(call context.Context, reply response, timeout time.D
 	case o.reason == ReasonQueueTimeout: // the node is healthy
 		o.age = cmp.Or(first(trailer, "kahuna-age"), o.age)
 		return false, err
-	case outcome != "not-applied" && reached.Addr != nil && o.idField != nil:
-		o.inDoubt = true
+	case ended.mayHaveRun() && o.idField != nil:
+		o.mayHaveRun = true
 	}
 	if call.Err() == nil {
 		c.pool.leave(link)
@@ -244,7 +281,7 @@ func (o *operation) attempt(call context.Context, reply response, timeout time.D
 // the request's form, so such a refusal says nothing about earlier attempts.
 func (o *operation) refused(err error) error {
 	kind := refusal(err)
-	if o.inDoubt && (errors.Is(kind, ErrInvalid) || errors.Is(kind, ErrDenied)) {
+	if o.inDoubt() && (errors.Is(kind, ErrInvalid) || errors.Is(kind, ErrDenied)) {
 		return fmt.Errorf("%w: a retry was refused: %v", ErrUnknownOutcome, err)
 	}
 	return kind
@@ -263,7 +300,7 @@ func (o *operation) onOldNode(l *link) (isFinal bool, err error) {
 		}
 	}
 	kind := ErrInvalid
-	if o.inDoubt {
+	if o.inDoubt() {
 		kind = ErrUnknownOutcome
 	}
 	return true, withReason(fmt.Errorf("%w: %v", kind, o.oldNodesError()), ReasonUnknownKind)
@@ -274,7 +311,7 @@ func (o *operation) oldNodesError() error {
 }
 
 func (o *operation) replaced() error {
-	if o.inDoubt {
+	if o.inDoubt() {
 		return fmt.Errorf("%w: %v", ErrUnknownOutcome, ErrWrongCluster)
 	}
 	return ErrWrongCluster

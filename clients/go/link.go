@@ -17,20 +17,28 @@ const (
 	waitTicksToPing = 3 // a link for short calls is pinged after one
 	ticksToAnswer   = 2
 	lagTicksMax     = 10
-	spareTicksMax   = 16 // between two spares
-	connectTimeout  = 5 * time.Second
+	spareTicksMax   = 16              // between two spares
+	connectTimeout  = 5 * time.Second // for each address; the lookup of a name may take longer
+
+	// A ping waits behind a large request or answer on a slow link, so their bytes count as signs of
+	// life. A node that receives such a request sends a few bytes in each tick.
+	largeRequestBytes = 8 << 10
+	slowBytesPerTick  = 1 << 10
 )
 
 // link is one connection. ../README.md has the rules by which the client leaves a silent one.
 type link struct {
-	conn     *grpc.ClientConn
-	endpoint int
-	forWaits bool
-	opened   time.Time
-	check    *nodeCheck
-	answers  atomic.Int64
-	inUse    context.Context // its end ends the calls
-	end      context.CancelFunc
+	conn        *grpc.ClientConn
+	endpoint    int
+	forWaits    bool
+	opened      time.Time
+	check       *nodeCheck
+	answers     atomic.Int64
+	received    atomic.Int64    // bytes
+	largeCalls  atomic.Int64    // that are open
+	slowBytesAt atomic.Int64    // when bytes have last arrived in place of a ping's answer, since clockStart
+	inUse       context.Context // its end ends the calls
+	end         context.CancelFunc
 
 	// The pool's mutex guards these.
 	calls                  int
@@ -92,13 +100,18 @@ func (p *pool) awaitAnswer(l *link, seen int64, lag int) (ticks int, isInUse boo
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	answered := make(chan *link)
-	for spares, due := 0, ticksToAnswer+lag; ; {
+	for spares, due, received := 0, ticksToAnswer+lag, l.received.Load(); ; {
 		if ticks%spareTicksMax == 0 {
 			go l.ping(l.inUse)
 		}
 		time.Sleep(tick)
 		if isInUse = p.keepsMonitor(l); !isInUse || l.answers.Load() != seen {
 			return ticks, isInUse
+		}
+		more := l.received.Load() - received
+		if received += more; seen > 0 && (more >= slowBytesPerTick || more > 0 && l.largeCalls.Load() > 0) {
+			l.slowBytesAt.Store(int64(time.Since(clockStart)))
+			due = ticks + lagTicksMax // a lost packet stalls such a link for long
 		}
 		select {
 		case spare := <-answered:

@@ -46,11 +46,11 @@ type pool struct {
 
 // dial returns a link that connects at its first call.
 func (p *pool) dial(endpoint int, forWaits bool) (*link, error) {
-	check := &nodeCheck{running: make(chan struct{}, 1)}
-	options := slices.Concat(dialerFor(p.endpoints[endpoint].address), p.options,
-		[]grpc.DialOption{grpc.WithStatsHandler(check), grpc.WithPerRPCCredentials(check)})
-	conn, err := grpc.NewClient("passthrough:///"+p.endpoints[endpoint].address, options...)
-	l := &link{conn: conn, check: check, endpoint: endpoint, forWaits: forWaits, opened: time.Now()}
+	l := &link{check: &nodeCheck{running: make(chan struct{}, 1)}, endpoint: endpoint, forWaits: forWaits, opened: time.Now()}
+	options := slices.Concat(dialerFor(p.endpoints[endpoint].address, &l.received), p.options,
+		[]grpc.DialOption{grpc.WithStatsHandler(l.check), grpc.WithPerRPCCredentials(l.check)})
+	var err error
+	l.conn, err = grpc.NewClient("passthrough:///"+p.endpoints[endpoint].address, options...)
 	l.inUse, l.end = context.WithCancel(context.Background())
 	return l, err
 }

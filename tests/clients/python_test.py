@@ -788,6 +788,21 @@ class ClientTest(unittest.TestCase):
                     client.put("idle", "")
         self.assertGreaterEqual(calls[2][0].birth, calls[1][1].watermark)
 
+    def test_a_write_is_not_done_if_all_its_copies_time_out_in_a_queue(self) -> None:
+        def hold(txn: kahuna.Transaction) -> BaseException | None:
+            txn.lock("copies")
+            return threads.submit(other.put, "copies", "v").exception()
+
+        with (
+            kahuna.Client(timeout=5) as other,
+            ThreadPoolExecutor(1) as threads,
+            mock.patch("kahuna._dispatcher.ATTEMPT_S", 0.5),
+        ):
+            error = db.transaction(hold)
+        assert isinstance(error, kahuna.Unavailable), error
+        self.assertEqual(error.reason, "queue-timeout")
+        self.assertIsNone(db.get("copies"))
+
     def test_each_address_of_a_name_gets_connections(self) -> None:
         def look_up(host: str, *rest: Any, **options: Any) -> Any:
             if host != "store.test" or options.get("flags"):

@@ -609,6 +609,32 @@ await test('an idle client takes a new watermark for its write', async (t) => {
   ok(mock.calls.findLast((call) => call.arguments[0].client).arguments[0].birth >= watermark);
 });
 
+await test('a write is not done if all its copies time out in a queue', async (t) => {
+  const { mock } = t.mock.method(Connection.prototype, 'call');
+  const locked = Promise.withResolvers();
+  const put = locked.promise
+    .then(() => connect({ timeoutMs: 5000 }).put('copies', 'v'))
+    .catch((error) => error);
+  await db.transaction(async (txn) => {
+    locked.resolve(await txn.lock('copies'));
+    await put;
+  });
+  ok((await put) instanceof kahuna.Unavailable, await put);
+  same((await put).reason, 'queue-timeout');
+  ok(
+    mock.calls.some(({ arguments: [request] }) => request.again),
+    'a second copy was sent',
+  );
+  same(await db.get('copies'), undefined);
+});
+
+await test('a burst waits in the client, and all of it is written', async (t) => {
+  const { mock } = t.mock.method(Connection.prototype, 'waitForCredit');
+  const value = Buffer.alloc(300_000);
+  same(await Promise.all(upTo(40).map((i) => db.put(`burst/${i}`, value))), Array(40).fill(0n));
+  ok(mock.callCount() > 0);
+});
+
 await test('each address of a name gets connections', async (t) => {
   const port = Number(db.endpoint.split(':').at(-1));
   const frozen = createServer((socket) => socket.unref()).listen(port, '127.0.0.2');

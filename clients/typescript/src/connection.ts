@@ -1,6 +1,8 @@
 // A connection to a node, shared by all requests. Only waiting requests keep the process alive.
+// The bytes of a slow frame count as signs of life, in both directions (net/codec/slow_frame.h).
 import type { SecureContext } from 'node:tls';
 import { onAbort } from './aborts';
+import { Credit, Held, Spent } from './credit';
 import { InvalidRequest } from './errors';
 import { Frame, FrameReader, makeFrame, NODE_LEVEL_MIN, PROTOCOL } from './protocol';
 import type { Runtime, Socket } from './runtime';
@@ -15,7 +17,26 @@ const LAG_TICKS_MAX = 10;
 const SILENT_TICKS_MAX = 25;
 const BYTES_PER_TICK = 1 << 17; // a ping waits behind the requests before it
 
+const RECEIVING = Buffer.of(1); // a pong that answers no ping
+
 export class NoAnswer extends Error {}
+
+/** The connection has made no progress. The request's answer may still come. */
+export class Unanswered extends NoAnswer {
+  constructor() {
+    super('no answer so far');
+  }
+}
+
+/** The request was not sent. */
+export class NoCredit extends Error {
+  constructor() {
+    super(
+      'it has waited in the client, behind earlier requests that the node or the network cannot ' +
+        'take so fast; send fewer at a time',
+    );
+  }
+}
 
 /** The node is silent, and a spare connection has answered. */
 export class Overtaken extends NoAnswer {
@@ -60,11 +81,20 @@ export class Connection {
   readonly spares = new Set<Connection>();
   /** Called at each tick while an answer is overdue. */
   onOverdue?: () => void;
+  readonly credit = new Credit();
   private readonly socket: Socket;
   private readonly reader = new FrameReader();
   private readonly handshakes: Waiters<Hello> = new Map();
   private readonly requests: Waiters<Response> = new Map();
   private readonly pongs: Waiters<bigint> = new Map();
+  /** The answers after Unanswered, by id. */
+  private readonly copies = new Map<unknown, Response | undefined>();
+  /** The highest id that has an answer. */
+  private answeredId = 0n;
+  private answeredAt = -Infinity;
+  /** Of the frame that is arriving. */
+  private frameBegan?: number;
+  private slowFrameAt = -Infinity;
   private cancelTick?: () => void;
   private silentTicks = 0;
   /** The ticks that the last answer took after a ping. */
@@ -93,12 +123,50 @@ export class Connection {
     return this.hello ?? this.wait(this.handshakes, Symbol(), timeoutMs, signal);
   }
 
-  call(request: Partial<Request>, timeoutMs: number, signal?: AbortSignal): Promise<Response> {
+  /** Throws NoCredit after `timeoutMs`. */
+  waitForCredit(held: Held, timeoutMs: number, signal?: AbortSignal): Promise<Spent> {
+    this.credit.enqueue(held);
+    this.scheduleTick();
+    return this.wait(this.credit.waiters, held, timeoutMs, signal, () => new NoCredit());
+  }
+
+  /** Throws Unanswered after `idleMsMax` without progress. Then collect() or forget() must follow. */
+  call(
+    request: Partial<Request>,
+    timeoutMs: number,
+    idleMsMax: number,
+    signal?: AbortSignal,
+  ): Promise<Response> {
     const frame = makeFrame(Frame.Request, Request.encode(request));
     if (this.silentTicks < TICKS_TO_PING) this.sentBytes += frame.length;
     this.socket.write(frame);
     this.scheduleTick();
-    return this.wait(this.requests, request.id, timeoutMs, signal);
+    const [id, sentAt] = [request.id!, this.runtime.now()];
+    const onTimer = (): number | Error => {
+      const now = this.runtime.now();
+      const leftMs = sentAt + timeoutMs - now;
+      if (leftMs <= 0 || timeoutMs <= idleMsMax) return new NoAnswer('no answer in time');
+      // Answers to earlier requests are progress, until one to a later request has come.
+      const inLineAt = this.answeredId < id ? this.answeredAt : sentAt;
+      const restMs = Math.max(sentAt, this.slowFrameAt, inLineAt) + idleMsMax - now;
+      if (restMs >= 1) return Math.min(leftMs, restMs);
+      this.copies.set(id, undefined);
+      return new Unanswered();
+    };
+    return this.wait(this.requests, id, Math.min(timeoutMs, idleMsMax), signal, onTimer);
+  }
+
+  async collect(id: bigint, timeoutMs: number, signal?: AbortSignal): Promise<Response> {
+    const response = this.copies.get(id);
+    this.forget(id);
+    if (response) return response;
+    if (this.failure) throw this.failure;
+    this.scheduleTick();
+    return this.wait(this.requests, id, timeoutMs, signal);
+  }
+
+  forget(id: bigint): void {
+    this.copies.delete(id);
   }
 
   /** The result is 0 if the node's release sends none. */
@@ -135,15 +203,17 @@ export class Connection {
   /** Fails the waiting calls. A handshake goes on. */
   release(reason: Error): void {
     this.closeSpares();
-    for (const waiters of [this.handshakes, this.requests, this.pongs])
+    for (const waiters of [this.handshakes, this.requests, this.pongs, this.credit.waiters])
       for (const settle of [...waiters.values()]) settle(reason);
   }
 
+  /** `onTimer` returns the error of the wait, or the milliseconds until its next call. */
   private wait<T>(
     waiters: Waiters<T>,
     id: unknown,
     timeoutMs: number,
     signal?: AbortSignal,
+    onTimer?: () => number | Error,
   ): Promise<T> {
     return new Promise((resolve, reject) => {
       const settle = (result: T | Error) => {
@@ -154,7 +224,12 @@ export class Connection {
         else resolve(result);
       };
       const giveUp = () => settle(new NoAnswer('no answer in time'));
-      const cancelTimer = this.runtime.setTimer(timeoutMs, giveUp, true);
+      const check = () => {
+        const next = onTimer?.() ?? new NoAnswer('no answer in time');
+        if (next instanceof Error) settle(next);
+        else cancelTimer = this.runtime.setTimer(next, check, true);
+      };
+      let cancelTimer = this.runtime.setTimer(timeoutMs, check, true);
       const removeListener = onAbort(signal, giveUp);
       waiters.set(id, settle);
     });
@@ -165,20 +240,39 @@ export class Connection {
     this.lagTicks = Math.max(0, Math.min(lag, LAG_TICKS_MAX));
     this.silentTicks = this.sentBytes = 0;
     this.closeSpares();
+    const now = this.runtime.now();
     try {
       for (const [kind, payload] of this.reader.feed(chunk)) {
+        this.frameBegan = undefined;
         if (kind === Frame.Hello) this.accept(Hello.decode(payload));
-        if (kind === Frame.Pong)
-          for (const settle of this.pongs.values())
-            settle(payload.length >= 8 ? payload.readBigUInt64LE() : 0n);
-        if (kind !== Frame.Response) continue;
-        const response = Response.decode(payload);
-        this.requests.get(response.id)?.(response);
+        if (kind === Frame.Pong) this.takePong(payload, now);
+        if (kind === Frame.Response) this.takeResponse(Response.decode(payload), now);
       }
+      if (this.reader.hasPartialFrame && now - (this.frameBegan ??= now) >= TICK_MS)
+        this.onSlowFrame(now);
     } catch (error) {
       const isOwn = error instanceof ForeignNode || error instanceof OldNode;
       this.close(isOwn ? error : new Error((error as Error).message));
     }
+  }
+
+  private takePong(payload: Buffer, now: number): void {
+    if (payload.equals(RECEIVING)) return this.onSlowFrame(now);
+    for (const settle of this.pongs.values())
+      settle(payload.length >= 8 ? payload.readBigUInt64LE() : 0n);
+    this.credit.onPong(now);
+  }
+
+  private takeResponse(response: Response, now: number): void {
+    if (response.id > this.answeredId) this.answeredId = response.id;
+    this.answeredAt = now;
+    if (this.copies.has(response.id)) this.copies.set(response.id, response);
+    else this.requests.get(response.id)?.(response);
+  }
+
+  /** A lost packet stalls such a link for long. */
+  private onSlowFrame(now: number): void {
+    [this.slowFrameAt, this.lagTicks] = [now, LAG_TICKS_MAX];
   }
 
   private accept(hello: Hello): void {
@@ -210,7 +304,7 @@ export class Connection {
 
   private tick(): void {
     this.cancelTick = undefined;
-    if (this.hello && this.requests.size + this.pongs.size === 0) {
+    if (this.hello && this.requests.size + this.pongs.size + this.credit.waiters.size === 0) {
       if (this.isRetired) this.lose('the connection is not needed');
       return;
     }

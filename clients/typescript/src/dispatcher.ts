@@ -3,11 +3,22 @@
 // 1. All attempts of a write carry one operation id, so the cluster executes it at most once.
 // 2. Once an attempt may have been executed, the write ends with its result or UnknownOutcome.
 // 3. A watch has no timeout, so it also tries the other members when all endpoints have failed.
-// 4. A write that a node refuses late is not sent again. The answer to that attempt could miss the
-//    deadline, and a certain refusal would become an UnknownOutcome.
+// 4. Each attempt has the whole timeout. If its connection makes no progress, a copy goes to another
+//    node. A refusal speaks only for its own copy, so the others' answers are awaited at the end.
+// 5. A write that was not executed is not sent in the last fifth of its timeout, or in its last second
+//    if that is shorter. Nodes end their waits then too, so their refusals arrive in time.
 import type { SecureContext } from 'node:tls';
 import { AbortOptions, checkSignal, throwIfAborted } from './aborts';
-import { Connection, ForeignNode, NoAnswer, OldNode, Overtaken } from './connection';
+import {
+  Connection,
+  ForeignNode,
+  NoAnswer,
+  NoCredit,
+  OldNode,
+  Overtaken,
+  Unanswered,
+} from './connection';
+import type { Spent } from './credit';
 import { Closed, InvalidRequest, KahunaError, Unavailable, WrongCluster } from './errors';
 import { OUTSIDE_WRITES } from './outside-writes';
 import { Pool } from './pool';
@@ -23,11 +34,12 @@ import {
 } from './protocol';
 import type { Reason } from './reasons';
 import {
-  AFTER_A_WAIT,
   checkRefusal,
   isQueueTimeout,
+  mayHaveRun,
   queueTimeout,
   reasonNamed,
+  speaksForAllCopies,
   unknownOutcome,
 } from './refusals';
 import { Release, releaseAll } from './resources';
@@ -35,15 +47,26 @@ import { Routes } from './routes';
 import { random, randomBytes, Runtime, sleep } from './runtime';
 import { Hello, Request, Response } from './schema';
 
-export const ATTEMPT_MS = 3000;
-const WAY_BACK_MS_MAX = 1000; // an answer gets an eighth of the attempt's time, up to this
-const REQUEUE_MS_MIN = 1000; // with less time, a request does not return to its queue
+export const ATTEMPT_MS = 3000; // without progress, until another copy is sent
+const MARGIN_MS_MAX = 1000;
 const WATERMARK_MS_MAX = 5000; // replies are stored for 15 s, so a new id outlasts the default timeout
 const REPLACED_MS = 5000; // one endpoint may be wrong while our own nodes restart
 const PAUSE_MS_MIN = 2;
 const PAUSE_MS_MAX = 200;
 const REQUEST_BYTES_MAX = PAYLOAD_BYTES_MAX - 1024;
 const NEVER_EPHEMERAL = new Set([Kind.Timestamp, Kind.Hold, Kind.Script]);
+// A late renewal loses its lock, and a release must not overtake the request for its lock.
+const NEED_NO_CREDIT = new Set([
+  Kind.Lock,
+  Kind.Renew,
+  Kind.Unlock,
+  Kind.LeaseRenew,
+  Kind.LeaseRevoke,
+  Kind.TxnLock,
+  Kind.TxnUnlock,
+  Kind.Claim,
+  Kind.Watch,
+]);
 const CUT_OFF = new Set([
   Code.NotLeader,
   Code.Unavailable,
@@ -70,6 +93,17 @@ export interface CallOptions {
   isRelease?: boolean;
   /** The caller's object gets the operation id, for a later copy of the request. */
   inPlace?: boolean;
+}
+
+/** One request over all its attempts. `request.again` says that a copy has ended in doubt. */
+interface Operation {
+  request: PartialRequest;
+  options: CallOptions;
+  bytes: number;
+  deadline: number;
+  marginMs: number;
+  idleMsMax: number;
+  openCopies: [Connection, bigint][];
 }
 
 /** A Dispatcher, or its view for one call with a signal. */
@@ -217,19 +251,32 @@ export class Dispatcher {
     const outside = isOutside ? OUTSIDE_WRITES.getStore() : undefined;
     const write = outside && { began: this.runtime.now() };
     if (write) outside.add(write);
+    const { timeoutMs = this.timeoutMs, waitsMs = 0, totalMs = timeoutMs + waitsMs } = callOptions;
+    const operation: Operation = {
+      request,
+      options: callOptions,
+      bytes: size,
+      deadline: this.runtime.now() + totalMs,
+      marginMs: Math.min(totalMs / 5, MARGIN_MS_MAX),
+      idleMsMax: ATTEMPT_MS + waitsMs,
+      openCopies: [],
+    };
     try {
-      return await this.retry(request, callOptions);
+      return await this.retry(operation, totalMs);
     } catch (error) {
-      if (!request.again) throw error;
+      if (!request.again && operation.openCopies.length === 0) throw error;
       throw unknownOutcome(error, 'the write may have happened or may yet');
     } finally {
       if (write) outside.delete(write);
+      if (operation.openCopies.length > 0) request.again = true;
+      forgetCopies(operation);
     }
   }
 
-  private async retry(request: PartialRequest, callOptions: CallOptions): Promise<Response> {
-    const { timeoutMs = this.timeoutMs, waitsMs = 0, signal } = callOptions;
-    const { totalMs = timeoutMs + waitsMs } = callOptions;
+  private async retry(operation: Operation, totalMs: number): Promise<Response> {
+    const { request, options: callOptions } = operation;
+    const [{ signal }, isWrite] = [callOptions, !READS.has(request.kind)];
+    let queued: string | undefined; // why the last attempt has timed out in a queue
     const reasons = new Map<string, string>(); // for people, by endpoint
     let reason: Reason | undefined; // the last one that a node has named
     const oldNodes = new Set<string>();
@@ -238,21 +285,25 @@ export class Dispatcher {
       ? this.watchedMember
       : this.routes.find(request.kind, request.key, this.runtime.now());
     let members = first ? [first] : [];
-    for await (const left of attempts(this.runtime, totalMs, signal)) {
+    const backoff = new Backoff(this.runtime, totalMs, signal);
+    for (let leftMs = totalMs; leftMs > 0; await backoff.pause(), leftMs = backoff.leftMs) {
       if (this.isDisconnected || !callOptions.isRelease) this.checkOpen();
       throwIfAborted(signal);
+      if ((isWrite || queued) && this.isTooLate(operation)) break;
+      queued = undefined;
       const endpoint = members.pop() ?? this.endpoint;
       const isListed = this.endpoints.includes(endpoint);
-      // Later attempts get more time, so that a slow request can finish.
-      const spentMs = totalMs - left;
-      const allowedMs = Math.min(left, ATTEMPT_MS + waitsMs + spentMs);
       const [sentAt, isRetry] = [this.runtime.now(), reasons.size > 0];
       let response: Response | undefined;
       try {
-        response = await this.attempt(endpoint, request, allowedMs, isRetry, callOptions);
+        response = await this.attempt(endpoint, operation, isRetry);
       } catch (error) {
         throwIfAborted(signal);
         if (error instanceof Closed) continue; // the node has not failed
+        if (error instanceof NoCredit) {
+          queued = error.message;
+          break;
+        }
         // An earlier reason says more than a timeout.
         if (!(error instanceof NoAnswer && reasons.has(endpoint)))
           reasons.set(endpoint, (error as Error).message);
@@ -273,21 +324,17 @@ export class Dispatcher {
         if (isWatch && !response.error) this.watchedMember = isListed ? undefined : endpoint;
         if (!response.error) return response;
         reasons.set(endpoint, response.text.toString());
-        checkRefusal(request, response);
-        const [restMs, isWrite] = [left - (this.runtime.now() - sentAt), !READS.has(request.kind)];
-        // As in kahuna/node/client/late_refusal.h.
-        const isLate = AFTER_A_WAIT.has(response.error) && restMs < allowedMs / 4;
+        if (speaksForAllCopies(response)) forgetCopies(operation);
+        checkRefusal(request, response, operation.openCopies.length > 0);
         if (isQueueTimeout(response)) {
-          const isLast = restMs < REQUEUE_MS_MIN || (isLate && allowedMs === left);
-          if (isLast && !request.again) throw queueTimeout(request, response);
+          queued = response.text.toString();
           if (isWrite && response.age) request.age = response.age; // it keeps its place
           members.push(endpoint);
           continue;
         }
         reason = reasonNamed(response.reason) ?? reason;
-        if (isLate && isWrite && !request.again) break;
         // The next endpoint may be the silent leader whose successor this node has found.
-        if (!isRetry && namesLeader(response) && this.runtime.now() - sentAt < allowedMs * 0.75) {
+        if (!isRetry && namesLeader(response) && this.runtime.now() - sentAt < ATTEMPT_MS) {
           members.push(endpoint);
           continue;
         }
@@ -299,6 +346,9 @@ export class Dispatcher {
         members = [...this.members.slice(cut), ...this.members.slice(0, cut)];
       }
     }
+    const result = await this.collect(operation);
+    if (result) return result;
+    if (queued) throw queueTimeout(request, queued);
     const details = [...reasons].map(([endpoint, reason]) => `; ${endpoint}: ${reason}`).join('');
     throw new Unavailable(`no node served the request in time${details}`, { reason });
   }
@@ -312,14 +362,33 @@ export class Dispatcher {
       );
   }
 
+  private isTooLate({ request, deadline, marginMs }: Operation): boolean {
+    return this.runtime.now() >= deadline - marginMs && !request.again;
+  }
+
+  /** Awaits the answers to earlier copies. Returns the result if one has succeeded. */
+  private async collect(operation: Operation): Promise<Response | undefined> {
+    const { request, deadline, openCopies, options } = operation;
+    for (let copy; (copy = openCopies.at(-1)); openCopies.pop()) {
+      const response = await copy[0]
+        .collect(copy[1], Math.max(0, deadline - this.runtime.now()), options.signal)
+        .catch(() => throwIfAborted(options.signal));
+      if (!response) return undefined;
+      this.learn(response);
+      if (!response.error && !response.provisional) return response;
+      if (mayHaveRun(response)) request.again = true;
+    }
+    return undefined;
+  }
+
   private async attempt(
     endpoint: string,
-    request: PartialRequest,
-    timeoutMs: number,
+    operation: Operation,
     isRetry: boolean,
-    { signal, isRelease }: CallOptions,
   ): Promise<Response> {
-    const deadline = this.runtime.now() + timeoutMs;
+    const { request, deadline, marginMs, bytes } = operation;
+    const [{ signal, isRelease, waitsMs }, isWrite] = [operation.options, !READS.has(request.kind)];
+    const timeoutMs = Math.min(deadline - this.runtime.now(), operation.idleMsMax);
     const connection = this.pool.get(endpoint);
     const isNew = !connection.hello;
     if (isRetry) connection.pingEarly();
@@ -334,30 +403,58 @@ export class Dispatcher {
     this.observe(hello.watermark, 0n);
     if (isNew) this.watermarkAt = this.runtime.now();
     if (this.needsWatermark(request)) {
-      this.observe(await connection.askForWatermark(deadline - this.runtime.now(), signal), 0n);
+      this.observe(
+        await connection.askForWatermark(
+          Math.min(deadline - this.runtime.now(), timeoutMs),
+          signal,
+        ),
+        0n,
+      );
       this.watermarkAt = this.runtime.now();
       if (connection.failure) throw connection.failure;
     }
+    let spent: Spent | undefined;
+    if (!NEED_NO_CREDIT.has(request.kind) && !(spent = connection.credit.spend(bytes))) {
+      const leftMs = deadline - (isWrite && !request.again ? marginMs : 0) - this.runtime.now();
+      const held = { bytes, lateAt: deadline - 2 * marginMs };
+      spent = await connection.waitForCredit(held, Math.max(0, leftMs), signal);
+      if (connection.failure) throw connection.failure;
+    }
+    if (isWrite && this.isTooLate(operation))
+      throw new NoAnswer('the connection was ready too late');
     if (!isRelease) this.checkOpen();
     if (signal?.aborted) throw new NoAnswer('aborted');
     this.routes.onConnected(endpoint, hello.node);
-    const left = Math.max(1, deadline - this.runtime.now());
-    this.stamp(request, left);
-    const isEphemeral = this.ephemeral && !NEVER_EPHEMERAL.has(request.kind);
-    const sent = isEphemeral ? { ...request, kind: request.kind | EPHEMERAL } : request;
+    const sentAt = this.runtime.now();
+    const leftMs = Math.max(1, deadline - sentAt);
+    this.stamp(request, leftMs, marginMs);
+    let sent = operation.openCopies.length > 0 ? { ...request, again: true } : request;
+    if (this.ephemeral && !NEVER_EPHEMERAL.has(request.kind))
+      sent = { ...sent, kind: request.kind | EPHEMERAL };
     try {
-      const response = await connection.call(sent, left, signal);
+      const response = await connection.call(sent, leftMs, operation.idleMsMax, signal);
+      const now = this.runtime.now();
+      if (spent)
+        connection.credit.onAnswer(spent, response, !waitsMs && now - sentAt > marginMs / 2, now);
       const isCutOff = CUT_OFF.has(response.error) && !isQueueTimeout(response);
       if (isCutOff && (isRetry || !namesLeader(response))) this.pool.onRefusal(connection);
-      if (response.route) this.routes.learn(response.route);
-      this.observe(response.watermark, response.at);
-      this.watermarkAt = this.runtime.now();
-      for (const each of [response, ...response.items]) this.observe(each.stamp, each.version);
+      this.learn(response);
       return response;
     } catch (error) {
-      request.again = !READS.has(request.kind);
+      if (error instanceof Unanswered) {
+        operation.idleMsMax *= 2;
+        if (isWrite) operation.openCopies.push([connection, request.id!]);
+        else connection.forget(request.id!);
+      } else request.again = isWrite;
       throw error;
     }
+  }
+
+  private learn(response: Response): void {
+    if (response.route) this.routes.learn(response.route);
+    this.observe(response.watermark, response.at);
+    this.watermarkAt = this.runtime.now();
+    for (const each of [response, ...response.items]) this.observe(each.stamp, each.version);
   }
 
   /** An id with an old watermark could be too old for a retry. */
@@ -366,11 +463,14 @@ export class Dispatcher {
     return takesId && this.runtime.now() - this.watermarkAt > WATERMARK_MS_MAX;
   }
 
-  private stamp(request: PartialRequest, leftMs: number): void {
+  private stamp(request: PartialRequest, leftMs: number, marginMs: number): void {
     request.id = ++this.sequence;
     request.watermark = this.watermark;
     request.heard = this.versionSeen;
-    request.timeoutUs = BigInt(Math.ceil((leftMs - Math.min(leftMs / 8, WAY_BACK_MS_MAX)) * 1000));
+    // The node's waits end with ours. It has half of the margin for work that has begun by then.
+    const wayBackMs = Math.min(marginMs, leftMs) / 2;
+    request.timeoutUs = BigInt(Math.ceil((leftMs - wayBackMs) * 1000));
+    request.marginUs = leftMs > marginMs ? Math.floor(wayBackMs * 1000) : 0;
     if (READS.has(request.kind) || request.client) return;
     request.client = this.client;
     request.sequence = request.id;
@@ -388,6 +488,10 @@ export class Dispatcher {
     // A listing of ephemeral keys names LATEST, which is no time.
     if (version > this.versionSeen && version !== LATEST) this.versionSeen = version;
   }
+}
+
+function forgetCopies({ openCopies }: Operation): void {
+  for (const [connection, id] of openCopies.splice(0)) connection.forget(id);
 }
 
 function namesLeader(refusal: Response): boolean {

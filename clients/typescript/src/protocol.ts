@@ -145,6 +145,10 @@ export class FrameReader {
   private chunks: Buffer[] = [];
   private missing = HEADER_BYTES;
 
+  get hasPartialFrame(): boolean {
+    return this.chunks.length > 1 || Boolean(this.chunks[0]?.length);
+  }
+
   *feed(chunk: Buffer): Generator<[Frame, Buffer]> {
     this.chunks.push(chunk);
     this.missing -= chunk.length;

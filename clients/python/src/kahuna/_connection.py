@@ -2,6 +2,7 @@
 
 1. No task reads in the background. One waiting caller reads for all, and wakes another when it leaves.
 2. The reader counts silence in ticks, so a pause of this process counts as one tick.
+3. The bytes of a slow frame count as signs of life, in both directions (net/codec/slow_frame.h).
 """
 
 import copy
@@ -25,6 +26,7 @@ BYTES_PER_TICK = 1 << 17  # a ping waits behind the requests before it
 CONNECT_S = 3.0
 STOP_CHECK_S = 0.5
 FAILURES = (OSError, UnicodeError, struct.error)
+_RECEIVING = b"\x01"  # a pong that answers no ping
 _SILENT = "the node does not answer pings"
 _ADVICE = " (is it the --listen port? does it need TLS?)"
 
@@ -63,11 +65,20 @@ class Overtaken(TimeoutError):
         return _SILENT
 
 
+class Unanswered(TimeoutError):
+    """The connection has made no progress. The request's answer may still come."""
+
+    def __str__(self) -> str:
+        return "no answer so far"
+
+
 @dataclass(slots=True)
 class Wait:
     """The terms of one attempt."""
 
     deadline: float
+    idle_max: float
+    """The wait ends earlier if the connection makes no progress for so many seconds."""
     stopped: Callable[[], bool]
     on_overdue: Callable[[Connection], None]
     """The reader calls it at each tick while an answer is overdue."""
@@ -75,7 +86,9 @@ class Wait:
 
 @dataclass(slots=True, eq=False)
 class _Caller:
+    key: object
     wait: Wait
+    sent_at: float
     waker: Waker | None = None
     result: Response | Hello | Exception | None = None
 
@@ -99,6 +112,10 @@ class Connection:
         self._callers: OrderedDict[object, _Caller] = OrderedDict()
         """By the request's id. The others wait for the handshake, or for a pong."""
         self._reader: _Caller | None = None
+        self._copies: dict[object, Response | None] = {}  # by id, after Unanswered
+        self._answered_id, self._answered_at = 0, self.opened_at  # the highest id
+        self._frame_began: float | None = None  # of the one that is arriving
+        self._slow_frame_at = self.opened_at  # when the bytes of one have last moved
         self._received = bytearray()
         self._is_retired = False
         self._silent_ticks = 0
@@ -137,6 +154,17 @@ class Connection:
         response = await self._call(request.id, make_frame(Frame.REQUEST, request.encode()), wait)
         assert isinstance(response, Response)
         return response
+
+    async def collect(self, request_id: int, wait: Wait) -> Response:
+        """Waits again for the answer to a request whose call has raised Unanswered."""
+        response = await self._call(request_id, None, wait)
+        assert isinstance(response, Response)
+        return response
+
+    def forget(self, request_id: int) -> None:
+        """Each Unanswered is followed by this or by collect()."""
+        with self.mutex:
+            self._copies.pop(request_id, None)
 
     async def ask_for_watermark(self, wait: Wait) -> int:
         """Returns 0 if the node's release sends none."""
@@ -211,18 +239,20 @@ class Connection:
         return answer
 
     async def _call(self, key: object, frame: bytearray | None, wait: Wait) -> Response | Hello:
-        """Without a frame it waits for the handshake."""
-        caller = _Caller(wait)
+        """Without a frame it waits for the handshake, or for the answer to an earlier request."""
+        caller = _Caller(key, wait, self._runtime.now())
         try:
             with self.mutex:
-                caller.result = self.failure or (None if frame else self.hello)
+                hello = None if frame or isinstance(key, int) else self.hello
+                caller.result = self._copies.pop(key, None) or self.failure or hello
                 if frame and not self._callers and not self._sent_bytes:
                     self._next_tick = self._runtime.now() + TICK_S
                 if frame and self._silent_ticks < TICKS_TO_PING:
                     self._sent_bytes += len(frame)
                 self._callers[key] = caller
             if frame and not caller.result:
-                await self._send(frame, min(CONNECT_S, wait.deadline - self._runtime.now()))
+                await self._send(frame, wait.deadline - caller.sent_at)
+                caller.sent_at = self._runtime.now()
             while not caller.result:
                 await self._step(caller)
         except Exception, KeyboardInterrupt, SystemExit:
@@ -247,10 +277,10 @@ class Connection:
 
     async def _step(self, caller: _Caller) -> None:
         now = self._runtime.now()
-        left = caller.wait.deadline - now
         with self.mutex:
-            if left <= 0:
-                caller.end(TimeoutError("no answer in time" + ("" if self.hello else _ADVICE)))
+            left = min(caller.wait.deadline, self._progress_at(caller) + caller.wait.idle_max) - now
+            if left <= 0 and not caller.result:
+                self._give_up(caller, now)
             if caller.result:
                 return
             self._reader = self._reader or caller
@@ -265,6 +295,18 @@ class Connection:
             self._release_stopped()
         if not caller.result and self._runtime.now() >= self._next_tick:
             await self._tick(caller.wait)
+
+    def _progress_at(self, caller: _Caller) -> float:
+        """Answers to earlier requests are progress, until one to a later request has come."""
+        is_in_line = isinstance(caller.key, int) and self._answered_id < caller.key
+        return max(caller.sent_at, self._slow_frame_at, self._answered_at if is_in_line else 0)
+
+    def _give_up(self, caller: _Caller, now: float) -> None:
+        if isinstance(caller.key, int) and now < caller.wait.deadline:
+            self._copies[caller.key] = None
+            caller.end(Unanswered())
+        else:
+            caller.end(TimeoutError("no answer in time" + ("" if self.hello else _ADVICE)))
 
     async def _send(self, frame: bytearray, timeout: float) -> None:
         try:
@@ -286,18 +328,35 @@ class Connection:
         self._received += data
         self._lag_ticks = max(0, min(self._silent_ticks - TICKS_TO_PING, LAG_TICKS_MAX))
         self._silent_ticks = self._sent_bytes = 0
-        self._next_tick = self._runtime.now() + TICK_S
+        now = self._runtime.now()
+        self._next_tick = now + TICK_S
         self._close_spares()
         while frame := take_frame(self._received):
+            self._frame_began = None
             if frame[0] == Frame.RESPONSE:
-                response = Response.decode(frame[1])
-                if caller := self._callers.get(response.id):
-                    caller.end(response)
+                self._take_response(Response.decode(frame[1]), now)
+            elif frame[0] == Frame.PONG and frame[1] == _RECEIVING:
+                self._on_slow_frame(now)
             elif frame[0] == Frame.PONG:
                 pong = Response(watermark=int.from_bytes(frame[1][:8], "little"))
                 for key, each in self._callers.items():
                     if not isinstance(key, int):
                         each.end(pong)
+        if self._received:
+            self._frame_began = self._frame_began or now
+            if now - self._frame_began >= TICK_S:
+                self._on_slow_frame(now)
+
+    def _take_response(self, response: Response, now: float) -> None:
+        self._answered_id, self._answered_at = max(self._answered_id, response.id), now
+        if response.id in self._copies:
+            self._copies[response.id] = response
+        elif caller := self._callers.get(response.id):
+            caller.end(response)
+
+    def _on_slow_frame(self, now: float) -> None:
+        """A lost packet stalls such a link for long."""
+        self._slow_frame_at, self._lag_ticks = now, LAG_TICKS_MAX
 
     def _close_spares(self) -> None:
         while self.spares:

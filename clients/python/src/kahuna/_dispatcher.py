@@ -3,18 +3,21 @@
 1. All attempts of a write carry one operation id, so the cluster executes it at most once.
 2. Once an attempt may have been executed, the write ends with its result or UnknownOutcome.
 3. A watch has no timeout, so it also tries the other members when all endpoints have failed.
-4. A write that a node refuses late is not sent again. The answer to that attempt could miss the
-   deadline, and a certain refusal would become an UnknownOutcome.
+4. Each attempt has the whole timeout. If its connection makes no progress, a copy goes to another
+   node. A refusal speaks only for its own copy, so the others' answers are awaited at the end.
+5. A write that was not executed is not sent in the last fifth of its timeout, or in its last second
+   if that is shorter. Nodes end their waits then too, so their refusals arrive in time.
 """
 
+import math
 import os
 import ssl
 import threading
 from collections.abc import Awaitable, Callable
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 
-from ._connection import FAILURES, Connection, ForeignNode, OldNode, Overtaken, Wait
+from ._connection import FAILURES, Connection, ForeignNode, OldNode, Overtaken, Unanswered, Wait
 from ._errors import (
     AccessDenied,
     Closed,
@@ -30,8 +33,10 @@ from ._refusals import (
     AFTER_A_WAIT,
     QUEUE_TIMEOUT,
     check_refusal,
+    may_have_run,
     queue_timeout,
     reason_of,
+    speaks_for_all_copies,
     unknown_outcome,
 )
 from ._resources import Resource, Resources
@@ -42,9 +47,8 @@ from ._slots import Slots
 from ._values import to_text
 
 Call = Callable[[Request], Awaitable[Response]]  # sends a request, as Dispatcher.call() does
-ATTEMPT_S = 3.0
-WAY_BACK_S_MAX = 1.0  # an answer gets an eighth of the attempt's time, up to this
-REQUEUE_S_MIN = 1.0  # with less time, a request does not return to its queue
+ATTEMPT_S = 3.0  # without progress, until another copy is sent
+MARGIN_S_MAX = 1.0
 REPLACED_S = 5.0  # one endpoint may be wrong while our own nodes restart
 WATERMARK_S_MAX = 5.0  # replies are stored for 15 s, so a new id outlasts the default timeout
 PAUSE_S_MIN, PAUSE_S_MAX = 0.002, 0.2
@@ -79,6 +83,26 @@ class Attempts:
     def next_at_once(self) -> bool:
         self.left = self.end - self._runtime.now()
         return self.left > 0
+
+
+@dataclass(slots=True)
+class _Operation:
+    """One request over all its attempts. `request.again` says that a copy has ended in doubt."""
+
+    request: Request
+    attempts: Attempts
+    margin: float
+    idle_max: float
+    stopped: Callable[[], bool]
+    open_copies: list[tuple[Connection, int]] = field(default_factory=list)
+
+    def is_too_late(self, now: float) -> bool:
+        return now >= self.attempts.end - self.margin and not self.request.again
+
+    def forget_copies(self) -> None:
+        while self.open_copies:
+            connection, request_id = self.open_copies.pop()
+            connection.forget(request_id)
 
 
 class Dispatcher:
@@ -185,25 +209,30 @@ class Dispatcher:
         outside = OUTSIDE_WRITES.get() if is_outside else None
         if outside is not None:
             outside.append(sent := self.runtime.now())
+        attempts, margin = Attempts(self.runtime, timeout), min(timeout / 5, MARGIN_S_MAX)
+        operation = _Operation(request, attempts, margin, ATTEMPT_S + waits, stopped)
         try:
-            response = await self._retry(request, timeout, ATTEMPT_S + waits, stopped)
+            response = await self._retry(operation)
             was_served = True
             return response
         except KahunaError as error:
             was_served = isinstance(error, (InvalidRequest, AccessDenied))
             was_served |= error.reason == QUEUE_TIMEOUT
-            if not request.again:
+            if not request.again and not operation.open_copies:
                 raise
             raise unknown_outcome(error, "the write may have happened or may yet") from None
         finally:
+            if operation.open_copies:
+                request.again = True
+                operation.forget_copies()
             if outside is not None:
                 outside.remove(sent)
             if slots:
                 slots.give_back(was_served)
 
-    async def _retry(
-        self, request: Request, timeout: float, attempt_timeout: float, stopped: Callable[[], bool]
-    ) -> Response:
+    async def _retry(self, operation: _Operation) -> Response:
+        request, attempts, stopped = operation.request, operation.attempts, operation.stopped
+        queued: Response | None = None  # the last attempt's timeout in a queue
         reasons: dict[str, str] = {}  # for people, by endpoint
         cause: str | None = None  # the last one that a node has named
         old_nodes: set[str] = set()
@@ -212,16 +241,15 @@ class Dispatcher:
         with self._mutex:
             leader = self._routes.find(request, self.runtime.now())
         members += [leader] if leader else []
-        attempts = Attempts(self.runtime, timeout)
         while await attempts.next():
             if stopped():
                 raise Closed("the client or watch was closed")
-            endpoint = members.pop() if members else self.endpoint
-            # Later attempts get more time, so that a slow request can finish.
-            allowed = min(attempts.left, attempt_timeout + timeout - attempts.left)
             sent = self.runtime.now()
+            if (queued or request.kind not in READS) and operation.is_too_late(sent):
+                break
+            endpoint, queued = members.pop() if members else self.endpoint, None
             try:
-                response = await self._attempt(endpoint, request, allowed, stopped, bool(reasons))
+                response = await self._attempt(endpoint, operation, bool(reasons))
             except FAILURES as error:
                 # An earlier reason says more than a timeout.
                 if endpoint not in reasons or not isinstance(error, TimeoutError):
@@ -246,33 +274,28 @@ class Dispatcher:
                     return response
                 is_first = not reasons
                 reasons[endpoint] = to_text(response.text)
-                check_refusal(request, response)
-                left = attempts.end - self.runtime.now()
-                # As in kahuna/node/client/late_refusal.h.
-                is_late = response.error in AFTER_A_WAIT and left < allowed / 4
+                if speaks_for_all_copies(response):
+                    operation.forget_copies()
+                check_refusal(request, response, bool(operation.open_copies))
                 if _is_queue_timeout(response):
-                    is_last = left < REQUEUE_S_MIN or (is_late and allowed == attempts.left)
-                    if is_last and not request.again:
-                        raise queue_timeout(request, response)
+                    queued = response
                     if request.kind not in READS:  # the age keeps its place in the queue
                         request.age = response.age or request.age
                     members.append(endpoint)
                     continue
                 cause = reason_of(response) or cause
-                if is_late and request.kind not in READS and not request.again:
-                    break
                 # The next endpoint may be the silent leader whose successor this node has found.
-                if (
-                    is_first
-                    and _names_leader(response)
-                    and self.runtime.now() - sent < allowed * 0.75
-                ):
+                if is_first and _names_leader(response) and self.runtime.now() - sent < ATTEMPT_S:
                     members.append(endpoint)
                     continue
             if not stopped():
                 self._leave(endpoint)
             if is_watch and endpoint in self._endpoints and reasons.keys() >= set(self._endpoints):
                 members = self.runtime.random.sample(self._members, len(self._members))
+        if result := await self._collect(operation):
+            return result
+        if queued:
+            raise queue_timeout(request, queued)
         details = "".join(f"; {endpoint}: {reason}" for endpoint, reason in reasons.items())
         raise Unavailable(f"no node served the request in time{details}", reason=cause)
 
@@ -284,41 +307,60 @@ class Dispatcher:
                 "check the endpoints, or make a new client if the cluster was restored"
             )
 
-    async def _attempt(
-        self,
-        endpoint: str,
-        request: Request,
-        attempt_timeout: float,
-        stopped: Callable[[], bool],
-        is_retry: bool,
-    ) -> Response:
+    async def _collect(self, operation: _Operation) -> Response | None:
+        """Awaits the answers to earlier copies. Returns the result if one has succeeded."""
+        wait = Wait(operation.attempts.end, math.inf, operation.stopped, lambda _: None)
+        while operation.open_copies:
+            connection, request_id = operation.open_copies[-1]
+            scope, pool = self._take_pool()
+            try:
+                response = await connection.collect(request_id, wait)
+            except FAILURES:
+                return None
+            finally:
+                self._put_back(scope, pool)
+            operation.open_copies.pop()
+            self._learn(response)
+            if not response.error and not response.provisional:
+                return response
+            operation.request.again |= may_have_run(response)
+        return None
+
+    def _take_pool(self) -> tuple[object, Pool]:
         scope = self.runtime.scope()
         # A signal handler's call cannot share the connections of the call that it interrupts.
         known = self._pools.pop(scope, None) if scope is MAIN_THREAD else self._pools.get(scope)
-        pool = known or self._new_pool(scope)
+        return scope, known or self._new_pool(scope)
+
+    def _put_back(self, scope: object, pool: Pool) -> None:
+        if self._pools.setdefault(scope, pool) is not pool or self._is_disconnected:
+            pool.close()
+
+    async def _attempt(self, endpoint: str, operation: _Operation, is_retry: bool) -> Response:
+        scope, pool = self._take_pool()
         wait = Wait(
-            self.runtime.now() + attempt_timeout,
-            stopped,
+            operation.attempts.end,
+            operation.idle_max,
+            operation.stopped,
             lambda silent: pool.search(silent, self._dial, self._move_to),
         )
         try:
             connection = pool.get(endpoint, self._dial)
             if not connection.hello:
                 await connection.wait_for_handshake(wait)
-            elif self._needs_watermark(request):
+            elif self._needs_watermark(operation.request):
                 watermark = await connection.ask_for_watermark(wait)
                 with self._mutex:
                     self._observe(watermark)
             elif is_retry:
                 await connection.ping_early()
-            response = await self._exchange(connection, request, wait)
+            response = await self._exchange(connection, operation, wait)
             is_cut_off = response.error in _CUT_OFF and not _is_queue_timeout(response)
             if is_cut_off and (is_retry or not _names_leader(response)):
                 pool.on_refusal(connection)
             return response
         finally:
-            if self._pools.setdefault(scope, pool) is not pool or self._is_disconnected:
-                pool.close()
+            self._put_back(scope, pool)
 
     def _needs_watermark(self, request: Request) -> bool:
         """An id with an old watermark could be too old for a retry."""
@@ -329,7 +371,12 @@ class Dispatcher:
         """The calling thread holds the mutex."""
         self._watermark, self._watermark_at = max(self._watermark, watermark), self.runtime.now()
 
-    async def _exchange(self, connection: Connection, request: Request, wait: Wait) -> Response:
+    async def _exchange(
+        self, connection: Connection, operation: _Operation, wait: Wait
+    ) -> Response:
+        request, now = operation.request, self.runtime.now()
+        if request.kind not in READS and operation.is_too_late(now):
+            raise TimeoutError("the connection was ready too late")
         with self._mutex:
             self._sequence += 1
             request.id = self._sequence
@@ -340,17 +387,31 @@ class Dispatcher:
         # This check follows the id, so a close knows the id of each request that is sent.
         if wait.stopped():
             raise Closed("the client or watch was closed")
-        left = wait.deadline - self.runtime.now()
-        request.timeout_us = max(1, int((left - min(left / 8, WAY_BACK_S_MAX)) * 1e6))
-        sent = request
+        # The node's waits end with ours. It has half of the margin for work that has begun by then.
+        left = wait.deadline - now
+        way_back = min(operation.margin, left) / 2
+        request.timeout_us = max(1, int((left - way_back) * 1e6))
+        request.margin_us = int(way_back * 1e6) if left > operation.margin else 0
+        sent = replace(request, again=True) if operation.open_copies else request
         if self.ephemeral and request.kind not in _NEVER_EPHEMERAL:
-            sent = replace(request, kind=request.kind | EPHEMERAL)
+            sent = replace(sent, kind=request.kind | EPHEMERAL)
         try:
             response = await connection.call(sent, wait)
+        except Unanswered:
+            operation.idle_max *= 2
+            if request.kind in READS:
+                connection.forget(request.id)
+            else:
+                operation.open_copies.append((connection, request.id))
+            raise
         except BaseException as error:
             if not isinstance(error, InvalidRequest):  # the encoder raises it before any send
                 request.again = request.kind not in READS
             raise
+        self._learn(response)
+        return response
+
+    def _learn(self, response: Response) -> None:
         with self._mutex:
             stamps = [item.stamp for item in response.items]
             versions = [response.version, response.at, *(item.version for item in response.items)]
@@ -359,7 +420,6 @@ class Dispatcher:
             self._version = max(self._version, *(each for each in versions if each != LATEST), 0)
             if response.route:
                 self._routes.learn(response.route)
-        return response
 
     def _new_pool(self, scope: object) -> Pool:
         for each in list(self._pools):

@@ -20,15 +20,25 @@ def reason_of(response: Response) -> str | None:
     return REASONS.get(response.reason)
 
 
-def check_refusal(request: Request, refusal: Response) -> None:
+def may_have_run(refusal: Response) -> bool:
+    return refusal.error == Code.UNKNOWN or refusal.error > max(
+        Code
+    )  # a newer code may mean anything
+
+
+def speaks_for_all_copies(refusal: Response) -> bool:
+    """Every copy gets a stored refusal, and a lost store leaves nothing of an earlier one."""
+    return refusal.replayed or reason_of(refusal) == "store-lost"
+
+
+def check_refusal(request: Request, refusal: Response, has_open_copies: bool) -> None:
     """Prepares `request` for another attempt, or raises the refusal if it is final."""
     code = refusal.error
-    if code == Code.UNKNOWN or code > max(Code):  # a newer code may mean anything
+    if may_have_run(refusal):
         request.again = request.kind not in READS
-    # Every attempt gets a stored refusal, and a lost store leaves nothing of an earlier one.
-    if refusal.replayed or reason_of(refusal) == "store-lost":
+    if speaks_for_all_copies(refusal):
         request.again = False
-    if code not in _TRANSIENT or (code == Code.TOO_OLD and request.again):
+    if code not in _TRANSIENT or (code == Code.TOO_OLD and (request.again or has_open_copies)):
         text = to_text(refusal.text) or f"error {code}"
         raise _ERRORS.get(code, KahunaError)(text, reason=reason_of(refusal))
     if code == Code.TOO_OLD:

@@ -18,6 +18,7 @@ from ._runtime import MAIN_THREAD, Signal, Socket, Waker, Work, shuffled_hosts
 
 _SOCKETS: WeakSet[_Socket] = WeakSet()
 _Selector = getattr(selectors, "PollSelector", selectors.SelectSelector)  # these take no descriptor
+_STALL_S = 3.0  # a send ends if the socket takes no byte for so long
 _NOT_READY = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 
 
@@ -81,12 +82,14 @@ class _Socket:
                 self._sender.release()
 
     def _write(self, rest: memoryview, deadline: float) -> None:
+        moved_at = time.monotonic()
         while rest:
             try:
                 with self._mutex:
                     rest = rest[self._socket.send(rest) :]
+                moved_at = time.monotonic()
             except _NOT_READY:
-                left = deadline - time.monotonic()
+                left = min(deadline, moved_at + _STALL_S) - time.monotonic()
                 if left <= 0:
                     raise TimeoutError("the node takes no data") from None
                 self._writable.select(min(left, 0.1))  # a close by another thread does not end it

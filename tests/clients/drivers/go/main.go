@@ -212,7 +212,9 @@ func main() {
 	d := driver{db: db, locks: map[string]*kahuna.Lock{}}
 	words := map[error]string{kahuna.ErrConditionFailed: "failed", kahuna.ErrInvalid: "invalid",
 		kahuna.ErrLocked: "busy", kahuna.ErrLost: "lost", kahuna.ErrNotFound: "none"}
-	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+	lines := bufio.NewScanner(os.Stdin)
+	lines.Buffer(nil, 2<<20)
+	for lines.Scan() {
 		answer, err := d.keys(context.Background(), strings.Split(lines.Text(), "\t"))
 		if err != nil {
 			answer = err
