@@ -696,6 +696,8 @@ std::optional<Error> Dispatcher::on_due(Operation& operation) {
   const Time now = host_.clock->now();
   if (now >= operation.deadline.end()) {
     if (operation.state == Operation::State::kHeld) operation.last_error = no_credit();
+    if (operation.state == Operation::State::kSent)
+      sessions_[operation.node]->credit.on_timeout(operation.credit);
     if (operation.state == Operation::State::kQueued && operation.node == home_)
       home_ = (home_ + 1) % sessions_.size();
     if (operation.last_error && operation.last_error->code == ErrorCode::kWrongCluster)

@@ -93,7 +93,7 @@ class Dispatcher final : public Client, public Session::Owner {
   // The present attempt goes on, and the next one sends another copy.
   static void leave_copy_open(Operation& operation);
 
-  // The wait for credit (dispatcher_credit.cc).
+  // The wait for credit (internal/dispatcher_credit.cc).
   void hold(Operation& operation, Session& session);
   // Null: none waits.
   Operation* take_held(Session& session);

@@ -13,7 +13,7 @@
 #include <variant>
 
 #include "kahuna/client/client.h"
-#include "kahuna/client/credit.h"
+#include "kahuna/client/internal/credit.h"
 #include "runtime/deadline.h"
 #include "runtime/random.h"
 #include "schemas/wire_generated.h"

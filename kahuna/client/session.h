@@ -15,7 +15,7 @@
 #include <memory>
 
 #include "kahuna/client/client.h"
-#include "kahuna/client/credit.h"
+#include "kahuna/client/internal/credit.h"
 #include "net/codec/frame.h"
 #include "net/codec/liveness.h"
 #include "net/codec/silence.h"

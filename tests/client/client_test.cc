@@ -651,6 +651,15 @@ TEST_F(ClientOfASlowNode, ThreeTimesItsRateLeavesNoOutcomeUnknown) {
   EXPECT_EQ(endings[ErrorCode::kOk] + endings[ErrorCode::kOverloaded], all.size());
 }
 
+TEST_F(ClientOfASlowNode, TimeoutsShrinkTheWindow) {
+  for (int i = 0; i < 11; ++i) set("first", value_, {.timeout = 200_ms});
+  world_.advance(1_s);
+  ASSERT_EQ(node(1).asked.size(), 11u);
+  for (int i = 0; i < 11; ++i) set("second", value_);
+  world_.advance(200_ms);
+  EXPECT_EQ(node(1).asked.size(), 13u) << "one for each of two pongs, and not eleven";
+}
+
 TEST_F(ClientOfASlowNode, WritesThatWaitForALockKeepNoCreditFromLaterRequests) {
   for (int i = 0; i < 11; ++i) set("locked", value_);
   set("commit");

@@ -1,4 +1,4 @@
-// The bytes of requests that may be on their way to one node. kahuna/client/credit.h has the reasons.
+// The bytes of requests that may be on their way to one node. kahuna/client/internal/credit.h has the reasons.
 import { Code } from './protocol';
 import type { Response } from './schema';
 
@@ -51,6 +51,11 @@ export class Credit {
     if (spent.end > this.taken)
       this.taken = isRefused ? Math.min(this.taken + spent.bytes, spent.end) : spent.end;
     this.grant(now);
+  }
+
+  /** The request has no answer in time. Its bytes may still be on their way. */
+  onTimeout(spent: Spent): void {
+    this.window = Math.max(this.window - spent.bytes, WINDOW_MIN);
   }
 
   onPong(now: number): void {

@@ -441,6 +441,8 @@ export class Dispatcher {
       this.learn(response);
       return response;
     } catch (error) {
+      if (spent && error instanceof NoAnswer && !signal?.aborted)
+        connection.credit.onTimeout(spent);
       if (error instanceof Unanswered) {
         operation.idleMsMax *= 2;
         if (isWrite) operation.openCopies.push([connection, request.id!]);

@@ -55,6 +55,8 @@ class Credit {
     if (is_taken(spent)) return;
     taken_ = answer == Answer::kRefused ? std::min(taken_ + spent.bytes, spent.end) : spent.end;
   }
+  // The request has timed out without an answer. Its bytes may still be on their way.
+  void on_timeout(const Spent& spent) { window_ -= std::min(spent.bytes, window_ - kWindowMin); }
   // After a pong, and for a new connection.
   void return_all() { taken_ = sent_; }
 
