@@ -49,7 +49,7 @@ struct RouterInQueues : ::testing::Test {
     Time at =
         error.code == ErrorCode::kUnknown ? request.deadline.end() : request.deadline.end_of_wait();
     if (error.code == ErrorCode::kTooOld) at = clock.now() + ((at - clock.now()) / 2);
-    clock.call_at(at,
+    clock.call_at(at - early,
                   [responder, id, error] { responder->answer(id, {.error = error, .age = kAge}); });
   }
   Error put(std::vector<Error> all, std::shared_ptr<MemoryCharge> charge = nullptr) {
@@ -68,11 +68,19 @@ struct RouterInQueues : ::testing::Test {
   node::Router router{node.host(), node.service(), std::bind_front(&RouterInQueues::submit, this)};
   std::vector<Error> errors;
   std::vector<Timestamp> ages;
+  Duration early;  // of each refusal
 };
 
 TEST_F(RouterInQueues, AFixedDeadlineEndsWithTheLateRefusal) {
   EXPECT_TRUE(node::is_queue_timeout(put({queued})));
   EXPECT_EQ(ages.size(), 1U);
+}
+
+TEST_F(RouterInQueues, TheTimeoutOfACommitsStepIsFinalToo) {
+  early = 90_ms;
+  EXPECT_TRUE(node::is_queue_timeout(put({queued})));
+  early = 600_ms;
+  EXPECT_EQ(put({queued}).code, ErrorCode::kOk);
 }
 
 TEST_F(RouterInQueues, AWriteComesBackWithItsAgeUntilItsClientLeaves) {

@@ -161,8 +161,11 @@ bool Router::is_final(const Pending& pending, const Error& error, Time again) co
   // A leader with room takes over within these pauses. Afterwards only an operator can help.
   constexpr uint32_t kFullDiskPausesMax = 14;
   if (error.code == ErrorCode::kNoSpace) return pending.pauses > kFullDiskPausesMax;
+  // RTR7. The steps of a commit keep a margin of their own, so their waits end up to two earlier.
+  const Deadline& deadline = pending.request.deadline;
+  const Duration of_steps = is_queue_timeout(error) ? deadline.margin() * 2 : Duration();
   return (takes_a_place(pending.request) || error.code == ErrorCode::kOverloaded) &&
-         again >= pending.request.deadline.end_of_wait();  // RTR7
+         again + of_steps >= deadline.end_of_wait();
 }
 
 void Router::on_response(uint64_t number, Response&& response) {
