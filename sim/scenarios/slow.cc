@@ -145,7 +145,7 @@ void links_are_full(Stage& s) {
 
 // Clients of those that follow ask for more than the links carry, and give up soon. What consensus
 // has to say does not wait behind that, and the leader is not handed what nobody waits for any
-// more.
+// more. No key has a time to live, since the leader would log its expiry.
 void requests_fill_the_links(Stage& s) {
   links_are_full(s);
   const std::optional<size_t> lead = s.leader();
@@ -235,7 +235,7 @@ constexpr Scenario kSlowScenarios[] = {
     {"slow-forwarding",
      "forwarding overloads the links: leadership stays, abandoned requests are dropped",
      SLOW ",rate=1000,keys=5000,hot-percent=0,clients=8,processes=200,mix.set=90,mix.get=10,value-"
-          "bytes-max=20000,timeout=1s," THIN_LINKS,
+          "bytes-max=20000,timeout=1s,expiry=0,leases=0," THIN_LINKS,
      "", requests_fill_the_links},
 };
 #undef SLOW
