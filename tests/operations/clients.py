@@ -264,6 +264,53 @@ class Users(WithRedis):
         self.done("limit", "remove", "ada", *self.root)
         self.refused(1, "has no limit", "limit", "remove", "ada", *self.root)
 
+    def post(self, port: str, path: str, authorization: str, **body: object) -> tuple[int, Any]:
+        """Each request has a new connection."""
+        with contextlib.closing(
+            http.client.HTTPConnection("127.0.0.1", self.founders[0].ports[port], timeout=60)
+        ) as connection:
+            headers = {"Authorization": authorization, "Content-Type": "application/json"}
+            connection.request("POST", path, json.dumps(body), headers)
+            response = connection.getresponse()
+            return response.status, json.loads(response.read())
+
+    def test_renewals_and_releases_of_every_protocol_pass_the_limits_of_their_user(self) -> None:
+        self.done("role", "grant", "team", "admin", "", *self.root)
+        basic = "Basic " + base64.b64encode(b"ada:a long secret").decode()
+        token = self.post("etcd", "/v3/auth/authenticate", "", name="ada", password="a long secret")[1]["token"]
+
+        def http_call(path: str, **body: object) -> Any:
+            status, reply = self.post("http", path, basic, **body)
+            self.assertEqual(status, 200, (path, reply))
+            return reply
+
+        def etcd_call(path: str, **body: object) -> Any:
+            status, reply = self.post("etcd", f"/v3/{path}", token, **body)
+            self.assertEqual(status, 200, (path, reply))
+            return reply
+
+        rest_lock = {"resource": "rest", "owner": "YQ==", "expiresMs": 600_000, "durability": 1}
+        self.assertEqual(http_call("/v1/locks/try-lock", **rest_lock)["type"], 0)
+        http_call("/kahuna.v1.Locks/Acquire", name="v1", owner="a", ttlMs=600_000)
+        lease = etcd_call("lease/grant", TTL=600)["ID"]
+        key = etcd_call("lock/lock", name="ZXRjZA==", lease=lease)["key"]
+
+        only = self.signed_in("ada")
+        self.done("limit", "set", "ada", "--bytes=100", "--connections=1", *self.root)
+        only("SET", "large", "x" * 100_000)  # the rate is spent for a quarter of an hour
+        self.assertEqual(self.post("http", "/kahuna.v1.Locks/Get", basic, name="v1")[0], 503)
+        self.assertEqual(self.post("etcd", "/v3/kv/range", token, key="YQ==")[0], 429)
+
+        self.assertEqual(http_call("/v1/locks/try-extend", **rest_lock)["type"], 2)
+        self.assertEqual(http_call("/v1/locks/try-unlock", **rest_lock)["type"], 3)
+        http_call("/kahuna.v1.Locks/Renew", name="v1", owner="a", ttlMs=600_000)
+        self.assertTrue(http_call("/kahuna.v1.Locks/Release", name="v1", owner="a")["released"])
+        self.assertEqual(etcd_call("lease/keepalive", ID=lease)["result"]["TTL"], "600")
+        etcd_call("lock/unlock", key=key)
+        self.done("limit", "set", "ada", "--connections=0", *self.root)
+        etcd_call("lease/revoke", ID=lease)
+        self.assertEqual(self.json("locks", *self.root)["locks"], [])
+
     def test_a_new_user_does_not_get_the_limit_of_a_deleted_one(self) -> None:
         for user in "ada", "bob":
             self.done("limit", "set", user, "--requests=5", *self.root)

@@ -57,7 +57,7 @@ void Call::submit(Request operation) {
 }
 
 std::shared_ptr<MemoryCharge> Call::charge_for_replies() const {
-  return method.span == Span::kShort ? charge() : nullptr;
+  return method.span == Span::kShort && !method.is_urgent() ? charge() : nullptr;
 }
 
 bool Call::accepts(const Result<Reply>& reply) {

@@ -94,7 +94,8 @@ class Call : public std::enable_shared_from_this<Call> {
   std::string account, account_hash;  // the hash is that which its token has matched
 
  private:
-  // Null for a call that waits: it polls, and keeps no reply.
+  // Null for a call that waits, which polls and keeps no reply. Null for an urgent call too, so
+  // admission takes its request for one of the node.
   std::shared_ptr<MemoryCharge> charge_for_replies() const;
   bool accepts(const Result<Reply>& reply);
   void refuse_if_full();

@@ -105,7 +105,7 @@ class Dispatcher final : public grpc::Handler, public std::enable_shared_from_th
     if (has_user)
       if (const Result<> counted = context_.service.connections().set_user(
               call_->charge()->account().get(), call_->caller->user());
-          !counted)
+          !counted && !call_->method.is_urgent())
         return call_->fail({Code::kResourceExhausted, "kahuna: " + counted.error().text});
     if (context_.is_closing) on_closing();
     if (call_->needs_leader) call_->space->suspect();

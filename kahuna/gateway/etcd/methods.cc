@@ -121,6 +121,10 @@ bool has_service(std::string_view name) {
   return false;
 }
 
+bool Method::is_urgent() const {
+  return open_stream == keep_alive || run == revoke_lease || run == unlock || run == resign;
+}
+
 const Method* find_method(std::string_view path, bool is_grpc) {
   if (!is_grpc) {
     if (!path.starts_with("/v3/") && !path.starts_with("/v3beta/")) return nullptr;

@@ -19,6 +19,9 @@ struct Method {
   Span span = Span::kShort;
   std::shared_ptr<grpc::Handler> (*open_stream)(CallPtr) = nullptr;
   std::string_view advice = {};
+
+  // A renewal or release passes admission, and the limits of its user.
+  bool is_urgent() const;
 };
 
 // Null: there is none.

@@ -60,8 +60,14 @@ using LockBatchType = pb::LockClientBatchType;
 using LockEnvelope = pb::BatchClientLockRequest;
 constexpr Method kLockMethods[] = {
     {"TryLock", lock, {LockBatchType::kTypeTryLock, LockEnvelope::kTryLock}},
-    {"TryExtendLock", extend_lock, {LockBatchType::kTypeExtendLock, LockEnvelope::kExtendLock}},
-    {"Unlock", unlock, {LockBatchType::kTypeUnlock, LockEnvelope::kUnlock}},
+    {.name = "TryExtendLock",
+     .run = extend_lock,
+     .in_batch = {LockBatchType::kTypeExtendLock, LockEnvelope::kExtendLock},
+     .is_urgent = true},
+    {.name = "Unlock",
+     .run = unlock,
+     .in_batch = {LockBatchType::kTypeUnlock, LockEnvelope::kUnlock},
+     .is_urgent = true},
     {"GetLock", get_lock, {LockBatchType::kTypeGetLock, LockEnvelope::kGetLock}},
 };
 

@@ -34,6 +34,7 @@ struct Method {
   Run run = nullptr;
   InBatch in_batch;
   NextPage next_page = nullptr;
+  bool is_urgent = false;  // as in node::Caller
 };
 
 // Charged for the items of a request with many. The fields of other requests are too few to count.

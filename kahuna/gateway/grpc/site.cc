@@ -69,6 +69,7 @@ class GrpcSite final : public http::Site {
     const auto method = std::ranges::find(service->methods, name, &Method::name);
     if (method == service->methods.end()) return nullptr;
     if (!has_deadline && method->run) responder->finish_at(context_.clock.now() + kDefaultTimeout);
+    if (head.admission) head.admission->caller->is_urgent = method->is_urgent;
     return handle_method(context_of(head), responder, *method);
   }
   Context context_of(const http::Head& head,

@@ -40,6 +40,7 @@ struct Call {
 struct Route {
   std::string_view method, path;
   Reply (*handle)(Call& call);
+  bool is_urgent = false;  // as in node::Caller
 };
 std::span<const Route> key_routes();      // keys.cc
 std::span<const Route> list_routes();     // lists.cc

@@ -130,8 +130,8 @@ Reply reserve(Call& call) {
 
 constexpr std::array<Route, 10> kLockRoutes{
     {{"POST", "/v1/locks/try-lock", change<&Operations::lock>},
-     {"POST", "/v1/locks/try-extend", change<&Operations::extend_lock>},
-     {"POST", "/v1/locks/try-unlock", change<&Operations::unlock>},
+     {"POST", "/v1/locks/try-extend", change<&Operations::extend_lock>, /*is_urgent=*/true},
+     {"POST", "/v1/locks/try-unlock", change<&Operations::unlock>, /*is_urgent=*/true},
      {"POST", "/v1/locks/get-info", get_info},
      {"POST", "/v1/sequences/create", create},
      {"POST", "/v1/sequences/update", update},

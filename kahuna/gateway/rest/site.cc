@@ -76,6 +76,7 @@ class Rest final : public http::Site {
     if (!reader) return refuse(*response, 400, reader.error().text);
     fibers_.spawn("rest", [this, &route, response, admission = head.admission, charge = head.charge,
                            in = *std::move(reader)](Suspend s) {
+      if (admission) admission->caller->is_urgent = route.is_urgent;
       if (admission) admission->caller->prepare(s);
       if (admission && !admission->passes(admission->caller->may_enter())) return;
       if (!route.handle) return serve_frames(s, service_, in, *response, admission);

@@ -119,6 +119,7 @@ struct Method {
   bool may_wait = false;  // for as long as its client likes
   bool needs_cluster = true;
   bool takes_long_requests = false;  // as long as the largest transaction
+  bool is_urgent = false;            // as in node::Caller
 };
 std::span<const Method> key_methods();
 std::span<const Method> watch_methods();

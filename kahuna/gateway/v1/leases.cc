@@ -61,8 +61,10 @@ Outcome lease_ended(uint64_t lease) {
 
 std::span<const Method> lease_methods() {
   static constexpr std::array kMethods{
-      Method{"Leases/Grant", grant}, Method{"Leases/Renew", renew_lease},
-      Method{"Leases/Revoke", revoke}, Method{"Leases/Get", get_lease}};
+      Method{"Leases/Grant", grant},
+      Method{.name = "Leases/Renew", .run = renew_lease, .is_urgent = true},
+      Method{.name = "Leases/Revoke", .run = revoke, .is_urgent = true},
+      Method{"Leases/Get", get_lease}};
   return kMethods;
 }
 

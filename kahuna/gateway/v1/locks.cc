@@ -135,15 +135,16 @@ Outcome leader(Call& call) {
 }  // namespace
 
 std::span<const Method> lock_methods() {
-  static constexpr std::array kMethods{Method{"Locks/Acquire", acquire, /*may_wait=*/true},
-                                       Method{"Locks/Renew", renew_hold},
-                                       Method{"Locks/Release", release},
-                                       Method{"Locks/Get", get_lock},
-                                       Method{"Locks/List", list_locks},
-                                       Method{"Elections/Campaign", acquire, /*may_wait=*/true},
-                                       Method{"Elections/Renew", renew_hold},
-                                       Method{"Elections/Resign", release},
-                                       Method{"Elections/Leader", leader, /*may_wait=*/true}};
+  static constexpr std::array kMethods{
+      Method{"Locks/Acquire", acquire, /*may_wait=*/true},
+      Method{.name = "Locks/Renew", .run = renew_hold, .is_urgent = true},
+      Method{.name = "Locks/Release", .run = release, .is_urgent = true},
+      Method{"Locks/Get", get_lock},
+      Method{"Locks/List", list_locks},
+      Method{"Elections/Campaign", acquire, /*may_wait=*/true},
+      Method{.name = "Elections/Renew", .run = renew_hold, .is_urgent = true},
+      Method{.name = "Elections/Resign", .run = release, .is_urgent = true},
+      Method{"Elections/Leader", leader, /*may_wait=*/true}};
   return kMethods;
 }
 

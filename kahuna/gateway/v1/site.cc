@@ -135,6 +135,7 @@ Outcome run(Suspend s, Backend& backend, Arrival& arrival) {
     return refuse(Code::kUnavailable, "this node belongs to another cluster",
                   Reason::kOtherCluster);
   if (settings.caller) {
+    settings.caller->is_urgent = route.method.is_urgent;
     settings.caller->prepare(s);
     RETURN_IF_ERROR(settings.caller->may_enter());
   }

@@ -341,8 +341,14 @@ std::span<const Method> transaction_methods() {
       Method{.name = "Transactions/Run", .run = run_plan, .takes_long_requests = true},
       Method{.name = "Transactions/Read", .run = read_in_transaction, .takes_long_requests = true},
       Method{.name = "Transactions/Commit", .run = commit, .takes_long_requests = true},
-      Method{.name = "Transactions/Renew", .run = renew, .takes_long_requests = true},
-      Method{.name = "Transactions/Rollback", .run = roll_back, .takes_long_requests = true}};
+      Method{.name = "Transactions/Renew",
+             .run = renew,
+             .takes_long_requests = true,
+             .is_urgent = true},
+      Method{.name = "Transactions/Rollback",
+             .run = roll_back,
+             .takes_long_requests = true,
+             .is_urgent = true}};
   return kMethods;
 }
 

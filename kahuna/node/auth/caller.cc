@@ -183,7 +183,8 @@ Result<std::string> Caller::find_user() const {
 
 Result<> Caller::identify() {
   RETURN_IF_ERROR(identify_user());
-  return ignores_connection_limit ? Result<>() : gate_.connections.set_user(account_.get(), user_);
+  Result<> counted = gate_.connections.set_user(account_.get(), user_);
+  return is_urgent ? Result<>() : counted;
 }
 
 Result<> Caller::identify_user() {

@@ -88,8 +88,8 @@ class Caller : public std::enable_shared_from_this<Caller> {
   bool speaks_for(const std::string& node) const;
   void note(std::string_view action, std::string text) const;
 
-  // For the checks of one renewal or release, on a connection that its user's limit has refused.
-  bool ignores_connection_limit = false;
+  // The request renews or releases a lock or lease. So it passes its user's limit of connections.
+  bool is_urgent = false;
 
  private:
   bool claims_root() const;

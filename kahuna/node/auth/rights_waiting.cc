@@ -165,9 +165,9 @@ void send_as(const std::shared_ptr<Caller>& caller, FrontendApi& service, Reques
   Result<> allowed = authorize(*caller, service.handlers(), request);
   // A client may open a connection for its renewals only after it has taken a lock.
   if (!allowed && allowed.error().code == ErrorCode::kOverloaded && is_urgent(request)) {
-    caller->ignores_connection_limit = true;
+    caller->is_urgent = true;
     allowed = authorize(*caller, service.handlers(), request);
-    caller->ignores_connection_limit = false;
+    caller->is_urgent = false;
   }
   if (!allowed) return deny(service, request, *responder, id, std::move(allowed.error()));
   if (KeyspaceGuard::guards(request.kind()) && !service.gate().has_users())
