@@ -140,6 +140,17 @@ void RocksDatabase::on_new_tables() {
                                           std::string(1, char(RowKind::kDeadNames)));
   const size_t bytes = options_.block_cache_bytes;
   cache_->SetCapacity(bytes - std::min<size_t>(usage().index_bytes, bytes / 4 * 3));
+  if (!options_.backlog_percent) return;
+  // The backlog begins halfway to the number of tables that stops writes.
+  const int full = level0_tables_that_refuse(options_);
+  const int first = std::min(std::max(options_.level0_tables, full / 2), full - 1);
+  *options_.backlog_percent = (std::clamp(level0_tables(), first, full) - first) * 100 / (full - first);
+}
+
+int RocksDatabase::level0_tables() {
+  std::string tables;
+  CHECK(db_->GetProperty(rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0", &tables));
+  return std::stoi(tables);
 }
 
 void RocksDatabase::cancel_jobs() {
@@ -335,11 +346,9 @@ void RocksDatabase::pace() {
   if (!limiter_) return;
   using Properties = rocksdb::DB::Properties;
   uint64_t bytes = 0;
-  std::string tables;
   CHECK(db_->GetIntProperty(Properties::kEstimatePendingCompactionBytes, &bytes));
-  CHECK(db_->GetProperty(Properties::kNumFilesAtLevelPrefix + "0", &tables));
   const bool is_behind = memtables_waiting() >= kBehindMemtables || bytes >= kBehindBytes ||
-                         std::stoi(tables) >= kBehindTables || is_mostly_garbage_;
+                         level0_tables() >= kBehindTables || is_mostly_garbage_;
   limiter_->SetBytesPerSecond(is_behind ? kHurriedBytesPerSecondAndJob * options_.jobs
                                         : kCalmBytesPerSecond);
 }

@@ -106,6 +106,7 @@ class RocksDatabase : public std::enable_shared_from_this<RocksDatabase> {
  private:
   class Listener;
   void on_new_tables();
+  int level0_tables();
   void resume_deletions();
   bool holds_compactions();
 

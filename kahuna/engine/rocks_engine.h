@@ -17,6 +17,8 @@
 #include <memory>
 #include <string>
 
+#include <atomic>
+
 #include "kahuna/engine/engine.h"
 #include "kahuna/engine/rocks_env.h"
 #include "runtime/fiber.h"
@@ -39,6 +41,9 @@ struct RocksOptions {
   int open_files_max = -1;                       // 20 or more; -1 = as many as there are
   // Receives RocksDB's warnings and errors (rocks_log.h) on any thread, while the engine lives.
   std::function<void(std::string text)> on_warning;
+  // Gets how far compactions are behind, from any thread. At 0 they keep up, and at 100 the engine
+  // refuses writes. May be null.
+  std::shared_ptr<std::atomic<uint32_t>> backlog_percent;
   // Simulation only: no compaction starts while it returns true.
   std::function<bool(bool are_writes_stopped)> holds_compactions;
 };

@@ -122,6 +122,16 @@ class NoLog final : public rocksdb::Logger {
 
 }  // namespace
 
+// A scan or a compaction holds one block of each table of level 0, and a block may be a value of 1 MiB.
+static int level0_tables_that_stop(const RocksOptions& options) {
+  const int blocks_cached = static_cast<int>(options.block_cache_bytes >> 20);
+  return std::min(options.level0_tables_max, std::max(blocks_cached, 24));
+}
+
+int level0_tables_that_refuse(const RocksOptions& options) {
+  return std::min(48, level0_tables_that_stop(options));
+}
+
 rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
                                 std::shared_ptr<RowsNeeded> needed,
                                 std::shared_ptr<rocksdb::Cache> cache) {
@@ -162,10 +172,8 @@ rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
   o.max_subcompactions = env ? 1 : static_cast<uint32_t>(std::clamp(options.jobs / 2, 1, 4));
   o.level0_file_num_compaction_trigger = options.level0_tables;
   o.max_bytes_for_level_base = 16 * options.write_buffer_bytes;
-  // A scan or a compaction holds one block of each table of level 0, and a block may be a value of 1 MiB.
-  const int blocks_cached = static_cast<int>(options.block_cache_bytes >> 20);
-  o.level0_stop_writes_trigger = std::min(options.level0_tables_max, std::max(blocks_cached, 24));
-  o.level0_slowdown_writes_trigger = std::min(48, o.level0_stop_writes_trigger);
+  o.level0_stop_writes_trigger = level0_tables_that_stop(options);
+  o.level0_slowdown_writes_trigger = level0_tables_that_refuse(options);
   o.soft_pending_compaction_bytes_limit = 0;
   o.hard_pending_compaction_bytes_limit = 0;
   o.compression = rocksdb::kLZ4Compression;

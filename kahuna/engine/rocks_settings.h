@@ -65,6 +65,9 @@ rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
                                 std::shared_ptr<RowsNeeded> needed,
                                 std::shared_ptr<rocksdb::Cache> cache);
 
+// With so many tables in level 0, the engine refuses writes. Flushes go on for a while.
+int level0_tables_that_refuse(const RocksOptions& options);
+
 // To read a file beside the open database. `direct`: from the disk, not from what the system keeps
 // of it.
 rocksdb::Options rocks_scrub_settings(rocksdb::Env* env, bool direct);

@@ -237,7 +237,8 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   if (options.engine == "rocks") {
     const int jobs =
         cli::engine_jobs(cli::node_limits(options.data, options.memory_bytes >> 20), options.loops);
-    result.open_engine = [files = descriptors.engine_files, memory, &log, jobs](
+    const auto backlog = result.store_backlog_percent = std::make_shared<std::atomic<uint32_t>>();
+    result.open_engine = [files = descriptors.engine_files, memory, &log, jobs, backlog](
                              Suspend suspend, Host& host, Fibers& fibers, const std::string& dir) {
       engine::RocksOptions rocks;
       rocks.open_files_max = files;
@@ -245,6 +246,7 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
       rocks.write_buffer_bytes = memory.write_buffer;
       rocks.level0_tables = 8;
       rocks.jobs = jobs;
+      rocks.backlog_percent = backlog;
       rocks.dir = dir;
       rocks.on_warning = [&log](std::string text) { log.warn("rocksdb", {{"text", std::move(text)}}); };
       return engine::open_rocks_engine(suspend, host, fibers, rocks);

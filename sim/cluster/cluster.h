@@ -59,7 +59,8 @@ class Cluster final : private Nodes::Supervisor {
   node::Options clone_options(size_t node, SimSyncFileSystem* files);
   // In cluster_options.cc.
   node::Options node_options(size_t node);
-  node::OpenEngine engine_on(SimSyncFileSystem* files, engine::Pace pace) const;
+  node::OpenEngine engine_on(SimSyncFileSystem* files, engine::Pace pace,
+                             std::shared_ptr<std::atomic<uint32_t>> backlog_percent = {}) const;
   Duration draw_election_timeout(size_t node) const;
   engine::Pace flush_pace(size_t node) const;
 };

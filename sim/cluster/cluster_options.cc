@@ -450,11 +450,11 @@ node::Options Cluster::node_options(size_t node) {
   o.save_bytes = options_.save_bytes;
   o.requests_max = options_.requests_max;
   if (options_.has_small_window)
-    o.admission = {.window = Duration::micros(100),
+    o.admission = {.delay = Duration::micros(200),
+                   .delay_beside_sparse = Duration::micros(100),
                    .idle_latency_max = {},
-                   .solo_window = Duration::micros(200),
-                   .allowance = Duration::micros(30),
-                   .reserve = Duration::micros(30)};
+                   .window_min = Duration::micros(100),
+                   .allowance = Duration::micros(30)};
   o.request_timeout = options_.request_timeout;
   o.client_limits = {options_.client_stall_max, options_.client_stall_max * 2};
   o.limits.revisions = static_cast<uint32_t>(options_.revisions);
@@ -477,7 +477,8 @@ node::Options Cluster::node_options(size_t node) {
   };
   if (options_.sessions_spare > 0)
     o.sessions_max = 2 * nodes.size() + clients.size() + options_.sessions_spare;
-  o.open_engine = engine_on(nodes[node].files.get(), flush_pace(node));
+  o.store_backlog_percent = std::make_shared<std::atomic<uint32_t>>();
+  o.open_engine = engine_on(nodes[node].files.get(), flush_pace(node), o.store_backlog_percent);
   if (!run.is_calm() && nodes.dice("salvages", node).chance(1, 2))
     o.open_engine = disks.fill_disk_of_a_salvage(node, std::move(o.open_engine));
   o.open_engine = [this, node, open = std::move(o.open_engine)](
@@ -489,9 +490,11 @@ node::Options Cluster::node_options(size_t node) {
   return o;
 }
 
-node::OpenEngine Cluster::engine_on(SimSyncFileSystem* files, engine::Pace pace) const {
+node::OpenEngine Cluster::engine_on(SimSyncFileSystem* files, engine::Pace pace,
+                                    std::shared_ptr<std::atomic<uint32_t>> backlog_percent) const {
   if (options_.engine == EngineKind::kRocks) {
     engine::RocksOptions rocks;
+    rocks.backlog_percent = std::move(backlog_percent);
     rocks.pace = pace;
     rocks.simulated = files;
     rocks.jobs = options_.engine_jobs;

@@ -185,6 +185,8 @@ void draw_disk(Spec& spec, const FaultSet& faults, DiskProfile& disk) {
     disk.sync_min = Duration::millis(4), disk.sync_max = Duration::millis(25);
     disk.per_kib = Duration::micros(8);
   }
+  disk.per_kib = Duration::nanos(static_cast<int64_t>(
+      spec.pick("disk.ns_per_kib", {{static_cast<uint64_t>(disk.per_kib.nanos()), 1}})));
   disk.tail =
       static_cast<PerMillion>(spec.pick("disk.tail_per_million", {{0, 1}, {500, 2}, {10'000, 1}}));
   disk.crash_loses_all = static_cast<PerMillion>(

@@ -1,4 +1,4 @@
-// Scenarios of a greedy client beside a modest one.
+// Scenarios of a bulk load beside a client that takes locks.
 #include <fmt/core.h>
 
 #include <array>
@@ -12,12 +12,12 @@
 namespace kahuna::sim {
 namespace {
 
-constexpr size_t kModestClient = 0, kGreedyClient = 1;
+constexpr size_t kLockClient = 0, kFloodClient = 1;
 
 struct Flood {
   size_t callers = 0, value_bytes = 0;
   Duration timeout;
-  size_t clients = 1;  // from kGreedyClient on
+  size_t clients = 1;  // from kFloodClient on
   bool is_over = false;
   uint64_t done = 0, refused = 0, unknown = 0;
 
@@ -33,7 +33,7 @@ struct Flood {
 // Each caller writes one value after the other.
 void begin_flood(OwnClients& clients, const std::shared_ptr<Flood>& flood) {
   for (size_t caller = 0; caller < flood->callers; ++caller)
-    clients.start(kGreedyClient + (caller % flood->clients),
+    clients.start(kFloodClient + (caller % flood->clients),
                   [flood, caller](Suspend s, Host&, client::Client& client) {
                     const std::string value(flood->value_bytes, 'v');
                     while (!flood->is_over) {
@@ -58,40 +58,42 @@ Duration time_of_locks(Stage& stage, OwnClients& clients, Duration pause = {}) {
   constexpr int kRounds = 20;
   const TrueTime began = stage.now();
   const auto locks =
-      clients.start(kModestClient, [pause](Suspend s, Host& host, client::Client& client) {
+      clients.start(kLockClient, [pause](Suspend s, Host& host, client::Client& client) {
         for (int round = 0; round < kRounds; ++round) {
-          const Result<client::Grant> grant = take_lock(s, client, "modest");
+          const Result<client::Grant> grant = take_lock(s, client, "lock");
           const auto released = await<Result<bool>>(
-              s, [&](auto done) { client::unlock(client, "modest", "owner", std::move(done)); });
+              s, [&](auto done) { client::unlock(client, "lock", "owner", std::move(done)); });
           if (!grant || !released)
             return Result<std::string>(fail(ErrorCode::kTimeout, "a failure"));
           if (pause > Duration()) s.sleep_until(host.clock->now() + pause);
         }
         return Result<std::string>("");
       });
-  stage.must("the modest client's requests succeed", clients.succeeds(locks));
+  stage.must("the other client's requests succeed", clients.succeeds(locks));
   return ((stage.now() - began) / kRounds) - pause;
 }
 
-void large_writes_leave_room_for_locks(Stage& s) {
+template <size_t kCallers, size_t kValueBytes>
+void writes_leave_room_for_locks(Stage& s) {
   const size_t leader = s.settle();
   OwnClients clients(s, {leader, leader});
   time_of_locks(s, clients);
   const Duration alone = time_of_locks(s, clients);
   const auto flood = std::make_shared<Flood>(
-      Flood{.callers = 64, .value_bytes = 100'000, .timeout = Duration::seconds(10)});
+      Flood{.callers = kCallers, .value_bytes = kValueBytes, .timeout = Duration::seconds(10)});
   begin_flood(clients, flood);
   s.until("the flood is under way", [&] { return flood->done >= flood->callers; });
+  s.run(Duration::seconds(2));  // the node forgets the client of the locks, and its window grows
   const uint64_t before = flood->done;
   const Duration beside = time_of_locks(s, clients);
   flood->is_over = true;
-  s.measured(fmt::format("a lock takes {} us alone, and {} us beside the flood", alone.micros(),
-                         beside.micros()));
+  s.measured(fmt::format("a lock takes {} us alone, and {} us beside {} writes", alone.micros(),
+                         beside.micros(), flood->done - before));
   s.must("a lock takes at most 10 times as long", beside <= alone * 10);
   s.must("the flood goes on meanwhile", flood->done > before);
 }
 
-// The modest client shares the pool's host, and differs only by its pauses.
+// The client of the locks shares the pool's host, and differs only by its pauses.
 void a_pool_leaves_room_for_locks(Stage& s) {
   constexpr size_t kPool = 250;
   constexpr Duration kPause = Duration::millis(300);
@@ -113,7 +115,7 @@ void a_pool_leaves_room_for_locks(Stage& s) {
 void a_flooding_client_keeps_its_lock(Stage& s) {
   const size_t leader = s.settle();
   OwnClients clients(s, {leader, leader});
-  const auto taken = clients.start(kGreedyClient, [](Suspend in, Host&, client::Client& client) {
+  const auto taken = clients.start(kFloodClient, [](Suspend in, Host&, client::Client& client) {
     const Result<client::Grant> grant = take_lock(in, client, "held");
     return grant ? Result<std::string>("") : fail(grant.error());
   });
@@ -123,7 +125,7 @@ void a_flooding_client_keeps_its_lock(Stage& s) {
       Flood{.callers = 150, .value_bytes = 100'000, .timeout = Duration::seconds(1)});
   begin_flood(clients, flood);
   s.until("the node refuses a part of the flood", [&] { return flood->refused > 0; });
-  const auto renewed = clients.start(kGreedyClient, [](Suspend in, Host& host, auto& client) {
+  const auto renewed = clients.start(kFloodClient, [](Suspend in, Host& host, auto& client) {
     Duration longest;
     for (int round = 0; round < 5; ++round) {
       const Time began = host.clock->now();
@@ -167,7 +169,7 @@ void replies_stay_within_their_share(Stage& s) {
 // Offers `per_second` writes for that time, whether or not the earlier ones have ended.
 void offer(Stage& stage, OwnClients& clients, const std::shared_ptr<Flood>& flood,
            int64_t per_second, Duration time) {
-  const auto offered = clients.start(kGreedyClient, [=](Suspend s, Host& host, auto& client) {
+  const auto offered = clients.start(kFloodClient, [=](Suspend s, Host& host, auto& client) {
     const std::string value(flood->value_bytes, 'v');
     const Time began = host.clock->now();
     for (int64_t i = 0; i < per_second * time.millis() / 1000; ++i) {
@@ -180,9 +182,11 @@ void offer(Stage& stage, OwnClients& clients, const std::shared_ptr<Flood>& floo
   stage.prove("all writes are offered", clients.succeeds(offered));
 }
 
+template <size_t kCallers, size_t kValueBytes>
 void overload_leaves_no_outcome_unknown(Stage& s) {
   constexpr int64_t kSeconds = 2;
-  const Flood shape{.callers = 64, .value_bytes = 20'000, .timeout = Duration::seconds(1)};
+  const Flood shape{
+      .callers = kCallers, .value_bytes = kValueBytes, .timeout = Duration::seconds(1)};
   const size_t leader = s.settle();
   OwnClients clients(s, {leader, leader});
   const auto peak = std::make_shared<Flood>(shape), overload = std::make_shared<Flood>(shape);
@@ -219,16 +223,30 @@ constexpr std::string_view kPoolCluster =
     "append-bytes-max=262144,inflight-bytes-max=4194304,journal-pending-bytes=67108864,"
     "log-bytes-max=1073741824,operation-records-max=65536,request-timeout-ms=10000,"
     "request-memory-bytes=536870912,raft-pace-percent=100,timeouts-vary=off,segment-bytes=2097152";
+constexpr std::string_view kSlowDiskCluster =
+    "nodes=3,groups=1,rate=0,loops=1,loops-vary=off,engine=memory,small-window=off,"
+    "sessions-spare=0,requests-max=65536,in-flight-max=65536,disk.kind=ordinary,"
+    "disk.ns_per_kib=128000,disk.tail_per_million=0,flushes-take-time=off,"
+    "slow-disk-after-ms=0,net.ns_per_kib=800,net.window_bytes=4194304,value-bytes-max=500000,"
+    "append-bytes-max=262144,inflight-bytes-max=4194304,journal-pending-bytes=67108864,"
+    "log-bytes-max=1073741824,operation-records-max=65536,request-timeout-ms=10000,"
+    "request-memory-bytes=536870912,raft-pace-percent=100,timeouts-vary=off,segment-bytes=2097152";
 
 constexpr std::array kSharingScenarios{
     Scenario{"share-large-writes", "a lock stays quick beside a flood of large values",
-             kSharedCluster, "", large_writes_leave_room_for_locks},
+             kSharedCluster, "", writes_leave_room_for_locks<64, 100'000>},
+    Scenario{"share-slow-disk-large", "the same on a disk of 8 MB/s", kSlowDiskCluster, "",
+             writes_leave_room_for_locks<16, 500'000>},
+    Scenario{"share-slow-disk-small", "the same with small values", kSlowDiskCluster, "",
+             writes_leave_room_for_locks<2'000, 1'000>},
     Scenario{"share-pool", "a lock stays quick beside many connections with one write each",
              kPoolCluster, "", a_pool_leaves_room_for_locks},
     Scenario{"share-own-flood", "renewals overtake the backlog of their own connection",
              kSharedCluster, "", a_flooding_client_keeps_its_lock},
-    Scenario{"share-overload", "three times the peak rate leaves no outcome unknown", kPoolCluster,
-             "", overload_leaves_no_outcome_unknown},
+    Scenario{"share-overload", "three times the peak rate leaves no outcome unknown",
+             kSlowDiskCluster, "", overload_leaves_no_outcome_unknown<1'000, 1'000>},
+    Scenario{"share-overload-large", "the same with large values", kSlowDiskCluster, "",
+             overload_leaves_no_outcome_unknown<8, 200'000>},
     Scenario{"share-replies", "a flood of small writes is slowed to the memory for replies",
              "nodes=3,groups=1,rate=0,loops=1,loops-vary=off,engine=memory,small-window=off,"
              "sessions-spare=0,requests-max=65536,disk.kind=fast,disk.tail_per_million=0,"

@@ -17,6 +17,7 @@ class LateCompaction : public testing::Test {
   // A write falls into the last flush, so the next flush has work.
   void SetUp() override {
     machine.options().level0_tables_max = kTables;
+    machine.options().backlog_percent = backlog_percent;
     machine.options().holds_compactions = [this](bool) { return is_held; };
     machine.options().on_warning = [this](std::string text) {
       warnings.push_back(std::move(text));
@@ -54,9 +55,17 @@ class LateCompaction : public testing::Test {
   }
 
   bool is_held = true;
+  std::shared_ptr<std::atomic<uint32_t>> backlog_percent =
+      std::make_shared<std::atomic<uint32_t>>();
   std::vector<std::string> warnings;
   Machine machine{Kind::kRocksSimulated};
 };
+
+TEST_F(LateCompaction, TheBacklogIsReportedUntilACompactionEnds) {
+  EXPECT_EQ(*backlog_percent, 100);
+  compact();
+  EXPECT_EQ(*backlog_percent, 0);
+}
 
 TEST_F(LateCompaction, ARefusedFlushSucceedsLater) {
   EXPECT_EQ(code_of(machine.engine().write(batch_at(9))), ErrorCode::kOverloaded);

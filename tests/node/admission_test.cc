@@ -18,11 +18,13 @@ using Type = Demand::Type;
 
 constexpr Demand kSmallWrite{.type = Type::kWrite, .is_one_entry = true, .work_us = 10};
 constexpr Demand kLargeWrite{.type = Type::kWrite, .work_us = 2'000, .bytes = 500'000};
-constexpr AdmissionOptions kOptions{.window = Duration::micros(100),
-                                    .idle_latency_max = Duration::millis(50),
-                                    .solo_window = Duration::micros(400),
-                                    .allowance = Duration::micros(30),
-                                    .reserve = Duration::micros(60)};
+// At first the window holds 100 us of work beside a sparse client, and 150 us without one. Sparse
+// requests may have 100 us more.
+constexpr AdmissionOptions kOptions{.delay = Duration::micros(400),
+                                    .delay_beside_sparse = {},
+                                    .idle_latency_max = {},
+                                    .window_min = Duration::micros(100),
+                                    .allowance = Duration::micros(30)};
 
 class AdmissionTest : public testing::Test {
  protected:
@@ -91,20 +93,19 @@ class AdmissionTest : public testing::Test {
 };
 
 TEST_F(AdmissionTest, KeepsABacklogOutsideTheWindowAndInItsOrder) {
-  Flow& greedy = connect();
-  for (uint32_t i = 0; i < 100; ++i)
-    send(greedy, {.type = Type::kWrite, .work_us = 10, .bytes = i});
-  EXPECT_EQ(running_.size(), 3 + 10);  // its allowance, and the window
-  EXPECT_EQ(admission_.figures().queued, 87);
+  Flow& bulk = connect();
+  for (uint32_t i = 0; i < 100; ++i) send(bulk, {.type = Type::kWrite, .work_us = 10, .bytes = i});
+  EXPECT_EQ(running_.size(), 3 + 15);  // its allowance, and the window
+  EXPECT_EQ(admission_.figures().queued, 82);
   for (size_t i = 0; i < 50; ++i) EXPECT_EQ(end_first().demand.bytes, i);
-  EXPECT_EQ(running_.size(), 40);  // the solo window has grown with the completed work
+  EXPECT_EQ(running_.size(), 40);  // the window has grown with the completed work
   for (size_t i = 50; i < 100; ++i) EXPECT_EQ(end_first().demand.bytes, i);
   EXPECT_EQ(admission_.open_permits(), 0);
 }
 
-TEST_F(AdmissionTest, AModestClientPassesTheBacklogAndShrinksTheWindow) {
-  Flow& greedy = connect();
-  send_many(greedy, kSmallWrite, 200);
+TEST_F(AdmissionTest, ASparseClientPassesTheBacklogAndShrinksTheWindow) {
+  Flow& bulk = connect();
+  send_many(bulk, kSmallWrite, 200);
   run_closed_loops(100);
   EXPECT_EQ(running_.size(), 40);
   EXPECT_TRUE(send(connect(), kSmallWrite));
@@ -124,18 +125,18 @@ class AdmissionOfPools : public AdmissionTest {
   void start_pool(int size, const std::string& host) {
     for (int i = 0; i < size; ++i) send(connect("", host), {.type = Type::kWrite, .work_us = 10});
   }
-  bool has_modest_client() { return admission_.modest_clients().is_active(host_.now()); }
+  bool has_sparse_client() { return admission_.sparse_clients().is_active(host_.now()); }
 };
 
 TEST_F(AdmissionOfPools, BusyConnectionsOfOneHostAreOneBulkLoad) {
   start_pool(100, "pool");
   run_for(Duration::seconds(2));
-  EXPECT_FALSE(has_modest_client());
+  EXPECT_FALSE(has_sparse_client());
   EXPECT_EQ(running_.size(), 40);
 
   start_pool(1, "other");
   run_for(Duration::seconds(2));
-  EXPECT_TRUE(has_modest_client());
+  EXPECT_TRUE(has_sparse_client());
   EXPECT_EQ(running_.size(), 10 + 1);
 }
 
@@ -150,7 +151,7 @@ TEST_F(AdmissionOfPools, AConnectionThatPausesPassesItsOwnPool) {
   }
 }
 
-TEST_F(AdmissionOfPools, ABusyConnectionStaysModestBesideThePipelinesOfItsHost) {
+TEST_F(AdmissionOfPools, ABusyConnectionStaysSparseBesideThePipelinesOfItsHost) {
   constexpr Demand kWrite{.type = Type::kWrite, .work_us = 10};
   std::vector<Flow*> pipelines(20);
   for (Flow*& each : pipelines) each = &connect();
@@ -166,73 +167,74 @@ TEST_F(AdmissionOfPools, ABusyConnectionStaysModestBesideThePipelinesOfItsHost) 
   }
 }
 
-TEST_F(AdmissionOfPools, ABusyConnectionIsModestAgainSoonAfterOneLargeRequest) {
+TEST_F(AdmissionOfPools, ABusyConnectionIsSparseAgainSoonAfterOneLargeRequest) {
   Flow& busy = connect();
   send(busy, kLargeWrite);
   end_first();
   send(busy, kSmallWrite);
   send_many(connect("", "bulk"), kSmallWrite, 200);
   run_for(Duration::millis(900));
-  EXPECT_FALSE(has_modest_client());
+  EXPECT_FALSE(has_sparse_client());
   run_for(Duration::seconds(2));
-  EXPECT_TRUE(has_modest_client());
+  EXPECT_TRUE(has_sparse_client());
 }
 
-TEST_F(AdmissionOfPools, ASmallPoolStaysModest) {
+TEST_F(AdmissionOfPools, ASmallPoolStaysSparse) {
   start_pool(5, "pool");
   run_for(Duration::seconds(3));
-  EXPECT_TRUE(has_modest_client());
+  EXPECT_TRUE(has_sparse_client());
   EXPECT_EQ(admission_.figures().waits, 0);
 }
 
-TEST_F(AdmissionTest, AGreedyConnectionOfAnotherNodeIsNotModestHere) {
-  for (const bool is_greedy : {true, false}) {
-    const auto permit = admission_.open({is_greedy ? 1U : 2U, 0, 10, is_greedy}, kSmallWrite);
+TEST_F(AdmissionTest, ABulkLoadOfAnotherNodeIsNotSparseHere) {
+  for (const bool is_bulk : {true, false}) {
+    const auto permit = admission_.open({is_bulk ? 1U : 2U, 0, 10, is_bulk}, kSmallWrite);
     ASSERT_TRUE(admission_.try_admit(permit));
     admission_.close(permit, /*is_ok=*/true, 0);
-    EXPECT_EQ(admission_.modest_clients().is_active(host_.now()), !is_greedy);
+    EXPECT_EQ(admission_.sparse_clients().is_active(host_.now()), !is_bulk);
   }
 }
 
 TEST_F(AdmissionTest, ARequestQueuesWhileTheRestOfItsTimeoutCoversItsWork) {
-  EXPECT_EQ(admission_.longest_wait(Duration::millis(200)), Duration::millis(180));
+  const auto longest_wait_ms = [this](int64_t timeout_ms) {
+    const Deadline deadline(host_.now(), Duration::millis(timeout_ms));
+    return static_cast<double>((admission_.last_start(deadline) - host_.now()).millis());
+  };
+  EXPECT_EQ(longest_wait_ms(2'000), 1'800);
   Flow& client = connect();
-  for (int i = 0; i < 100; ++i) {
+  for (int i = 0; i < 300; ++i) {
     send(client, kSmallWrite);
     host_.advance(Duration::millis(100));
     end_first();
   }
-  EXPECT_EQ(admission_.longest_wait(Duration::millis(200)), Duration::millis(120));
-  for (int i = 0; i < 100; ++i) admission_.count_timeout();
-  EXPECT_EQ(admission_.longest_wait(Duration::seconds(3)), Duration::seconds(1));
-  EXPECT_LT(admission_.longest_wait(Duration::millis(200)), Duration::millis(1));
-  host_.advance(Duration::seconds(1));
-  EXPECT_EQ(admission_.longest_wait(Duration::millis(200)), Duration::millis(120));
+  EXPECT_NEAR(longest_wait_ms(2'000), 1'600, 1);
+  EXPECT_EQ(longest_wait_ms(200), 100);
+  EXPECT_EQ(longest_wait_ms(10'000), 9'000);
 }
 
 TEST_F(AdmissionTest, OnlyASlowRenewalShrinksTheWindow) {
-  for (const int64_t ms : {100, 300}) {
+  for (const int64_t ms : {0, 300}) {
     send(connect(), {.type = Type::kRenewal, .work_us = 10});
     host_.advance(Duration::millis(ms));
     end_first();
-    EXPECT_EQ(admission_.modest_clients().is_active(host_.now()), ms == 300);
+    EXPECT_EQ(admission_.sparse_clients().is_active(host_.now()), ms == 300);
   }
 }
 
-TEST_F(AdmissionTest, ASlowRequestOfAGreedyClientDoesNotShrinkTheWindow) {
+TEST_F(AdmissionTest, ASlowRequestOfABulkLoadDoesNotShrinkTheWindow) {
   send(connect(), kLargeWrite);
   host_.advance(Duration::seconds(2));
   end_first();
-  EXPECT_FALSE(admission_.modest_clients().is_active(host_.now()));
+  EXPECT_FALSE(admission_.sparse_clients().is_active(host_.now()));
 }
 
 TEST_F(AdmissionTest, ASmallRequestOvertakesTheLargeOnesOfOtherConnections) {
   for (int i = 0; i < 8; ++i) send(connect(), kLargeWrite);
-  for (int i = 0; i < 6; ++i) EXPECT_TRUE(send(connect(), kSmallWrite));
+  for (int i = 0; i < 10; ++i) EXPECT_TRUE(send(connect(), kSmallWrite));
   Flow& late = connect();
-  EXPECT_FALSE(send(late, kSmallWrite));  // the reserve is full
+  EXPECT_FALSE(send(late, kSmallWrite));  // sparse requests have used up their room
   end_first();
-  EXPECT_EQ(running_.at(6).flow, &late);
+  EXPECT_EQ(running_.at(10).flow, &late);
 }
 
 TEST_F(AdmissionTest, UsersGetEqualSharesWhateverTheirConnections) {
@@ -251,13 +253,13 @@ TEST_F(AdmissionTest, UsersShareWorkAndNotRequests) {
 }
 
 TEST_F(AdmissionTest, ARenewalOvertakesItsConnectionAndAReleaseWaitsForALock) {
-  Flow& greedy = connect();
-  send_many(greedy, kLargeWrite, 10);
-  EXPECT_TRUE(send(greedy, {.type = Type::kRenewal, .work_us = 10}));
-  EXPECT_TRUE(send(greedy, {.type = Type::kRelease, .work_us = 10}));
-  EXPECT_FALSE(send(greedy, {.type = Type::kAcquire, .work_us = 10}));
-  EXPECT_FALSE(send(greedy, {.type = Type::kRelease, .work_us = 10}));
-  EXPECT_TRUE(send(greedy, {.type = Type::kRenewal, .work_us = 10}));
+  Flow& bulk = connect();
+  send_many(bulk, kLargeWrite, 10);
+  EXPECT_TRUE(send(bulk, {.type = Type::kRenewal, .work_us = 10}));
+  EXPECT_TRUE(send(bulk, {.type = Type::kRelease, .work_us = 10}));
+  EXPECT_FALSE(send(bulk, {.type = Type::kAcquire, .work_us = 10}));
+  EXPECT_FALSE(send(bulk, {.type = Type::kRelease, .work_us = 10}));
+  EXPECT_TRUE(send(bulk, {.type = Type::kRenewal, .work_us = 10}));
 }
 
 TEST(Demand, TheRevocationOfALeaseIsUrgent) {
@@ -297,15 +299,15 @@ TEST_F(AdmissionTest, StepsAndRetriesGoAheadOfTheirConnectionsNewRequests) {
   EXPECT_EQ(order, (std::vector<uint64_t>{3, 9, 7, 8}));
 }
 
-TEST_F(AdmissionTest, ALargeRequestIsFollowedByAPauseBesideAModestClient) {
+TEST_F(AdmissionTest, ALargeRequestIsFollowedByAPauseBesideASparseClient) {
   send_many(connect(), kLargeWrite, 3);
   host_.advance(Duration::millis(10));
   end_first();
   EXPECT_EQ(running_.size(), 1);
-  admission_.modest_clients().note_elsewhere(host_.now());
+  admission_.sparse_clients().elsewhere.set(host_.now());
   host_.advance(Duration::millis(10));
   end_first();
-  host_.advance(Duration::millis(9));
+  host_.advance(Duration::millis(29));
   EXPECT_TRUE(running_.empty());
   host_.advance(Duration::millis(2));
   EXPECT_EQ(running_.size(), 1);
@@ -315,7 +317,7 @@ TEST_F(AdmissionTest, OnlyABulkLoadPollsTheOtherNodes) {
   int polls = 0;
   admission_.poll_members = [&polls] { ++polls; };
   Flow& client = connect();
-  send_many(client, kSmallWrite, 10);
+  send_many(client, kSmallWrite, 3 + 10);
   host_.settle();
   EXPECT_EQ(polls, 0);
   send_many(client, kSmallWrite, 100);
@@ -339,6 +341,17 @@ TEST_F(AdmissionTest, ARequestThatWaitsForOtherClientsLeavesTheWindow) {
   EXPECT_EQ(running_.size(), 2);
 }
 
+TEST_F(AdmissionTest, AFollowerForwardsFourWindowsToTheQueueOfTheLeader) {
+  Flow& client = connect();
+  send_many(client, {.type = Type::kWrite, .work_us = 40}, 100);
+  EXPECT_EQ(running_.size(), 4);
+  for (size_t i = 0; i < running_.size(); ++i) {  // NOLINT(modernize-loop-convert): it grows
+    admission_.pass_on(running_[i].permit);
+    host_.settle();
+  }
+  EXPECT_EQ(running_.size(), 15);
+}
+
 TEST_F(AdmissionTest, AClosedRequestLeavesTheQueue) {
   Flow& client = connect();
   send(client, kLargeWrite);
@@ -353,27 +366,14 @@ TEST_F(AdmissionTest, AClosedRequestLeavesTheQueue) {
   EXPECT_EQ(admission_.figures().timeouts, 1);
 }
 
-TEST_F(AdmissionTest, TheWindowGrowsWithTheLatencyOfAnIdleCluster) {
-  Flow& modest = connect();
-  for (int i = 0; i < 100; ++i) {
-    send(modest, kSmallWrite);
-    host_.advance(Duration::millis(4));
-    end_first();
-  }
-  send_many(connect(), kSmallWrite, 1'000);
-  EXPECT_NEAR(static_cast<double>(running_.size()), (100 + (4'000 * 3 / 4.0)) / 10, 5);
-}
-
-TEST_F(AdmissionTest, TheLoadOfAnotherNodeDoesNotRaiseTheWindow) {
-  Flow& modest = connect();
-  for (int i = 0; i < 100; ++i) {
-    send(modest, kSmallWrite);
-    host_.advance(i == 0 ? Duration::micros(100) : Duration::millis(4));
-    end_first();
-    admission_.modest_clients().note_bulk_load(host_.now());
-  }
-  send_many(connect(), kSmallWrite, 1'000);
-  EXPECT_EQ(running_.size(), 3 + ((100 + (100 * 3 / 4) + 9) / 10));
+TEST_F(AdmissionTest, PausesSpaceTheWritesOfABulkLoadAlone) {
+  admission_.space_writes(Duration::millis(4), 300);  // 10 ms for a large write
+  send_many(connect(), kLargeWrite, 1'000);
+  EXPECT_NEAR(count_for(Duration::seconds(1)), 100, 4);
+  EXPECT_TRUE(send(connect(), kSmallWrite));
+  admission_.space_writes({}, 0);
+  count_for(Duration::millis(11));
+  EXPECT_EQ(admission_.open_permits(), 0);
 }
 
 TEST_F(AdmissionTest, LargeResponsesRaiseTheWorkOfTheNextReads) {

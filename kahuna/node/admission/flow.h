@@ -1,10 +1,15 @@
 // The state of admission for one connection. A connection at another node or loop has a Flow here
 // too, without an address or a user's name.
+//
+// A flow is sparse, as in FQ-CoDel (RFC 8290), while it has no backlog and little work in flight.
+// Any other flow is a bulk load. A bulk load may also consist of many connections with one small
+// request each. So a connection that never pauses is sparse only while its whole pool is.
 #pragma once
 
 #include <cstdint>
 #include <optional>
 
+#include "kahuna/node/admission/window.h"
 #include "kahuna/node/api/clients/client_connection.h"
 #include "kahuna/node/api/waiting.h"
 #include "runtime/callback.h"
@@ -12,37 +17,12 @@
 
 namespace kahuna::node {
 
-// A sum of admitted work. Work leaves it when its request ends, or at the end of the next period.
-// So a request that waits for something else than the node's resources blocks nobody for long.
-class WorkInFlight {
- public:
-  uint64_t at(uint32_t period) {
-    if (period != period_) {
-      older_ = period == period_ + 1 ? newer_ : 0;
-      newer_ = 0;
-      period_ = period;
-    }
-    return newer_ + older_;
-  }
-  void add(uint32_t period, uint32_t work_us) {
-    at(period);
-    newer_ += work_us;
-  }
-  // `period` is that of its add().
-  void remove(uint32_t period, uint32_t work_us) {
-    if (period == period_) newer_ -= work_us;
-    if (period + 1 == period_) older_ -= work_us;
-  }
-
- private:
-  uint32_t period_ = 0;
-  uint64_t newer_ = 0, older_ = 0;
-};
-
 // The connections of one user, host and protocol on one loop. They stand for one program.
 struct Pool final : Counted {
+  // Without the connections that are a bulk load on their own. A program often takes its locks
+  // beside its pipelines.
   WorkInFlight in_flight;
-  Time greedy_until;  // it has exceeded its allowance lately
+  Time bulk_until;
   uint32_t connections = 0;
 };
 
@@ -58,6 +38,15 @@ struct Flow final : ClientConnection {
   }
 
   LazyDeque<Queued>& next_queue() { return steps.empty() ? queue : steps; }
+  bool never_pauses(Time now) const { return rested_at > now + (RecentFlag::kLasts / 2); }
+  bool is_sparse(Time now) const {
+    return now >= bulk_until && !(never_pauses(now) && pool && now < pool->bulk_until);
+  }
+  // `rested_at` runs ahead of the clock while requests are open for over a quarter of the time.
+  void count_request(Time began, Time now) {
+    rested_at =
+        std::min(std::max(rested_at, began) + ((now - began) * 4), now + RecentFlag::kLasts);
+  }
 
   // Some of these requests may have ended. `steps` come first.
   LazyDeque<Queued> steps, queue;
@@ -68,12 +57,8 @@ struct Flow final : ClientConnection {
   uint32_t acquires = 0;  // queued requests for locks, which a release must not overtake
   // The newest write that has queued. A write with a lower number is a retry, which has waited before.
   uint64_t writer = 0, sequence = 0;
-  Time greedy_until;  // the connection or its pool has exceeded the allowance lately
-  // The connection itself has exceeded the allowance, so its work does not count for its pool.
-  bool is_greedy_alone = false;
+  Time bulk_until, rested_at;
   CountedPtr<Pool> pool;  // null: the connection is at another node or loop
-  // Each request adds a multiple of its latency. So it runs ahead unless the client pauses.
-  Time rested_at;
   // The work of the next response, from the sizes of the last ones.
   uint32_t point_response_us = 0;
   std::optional<uint32_t> range_response_us;  // none: it has read no range yet

@@ -6,17 +6,16 @@
 namespace kahuna::node {
 
 struct AdmissionOptions {
-  // Work in flight for greedy connections, while a modest client is active.
-  Duration window = Duration::micros(400);
-  // The latency of an idle cluster's write comes on top, so that distant replicas and slow disks
-  // stay busy. A higher latency counts as this one.
+  // The time that admitted requests may spend behind each other, at loops, disks and links.
+  Duration delay = Duration::millis(100);
+  // The same, while a sparse client (flow.h) is active.
+  Duration delay_beside_sparse = Duration::millis(1);
+  // A higher latency of an idle cluster counts as this one.
   Duration idle_latency_max = Duration::millis(50);
-  // The window while no modest client is active, for larger batches.
-  Duration solo_window = Duration::millis(96);
-  // A connection is modest while it has at most this much work in flight, and no backlog.
+  // The least work in the window. A pool with more in flight is a bulk load.
+  Duration window_min = Duration::micros(400);
+  // A connection with more work in flight is a bulk load.
   Duration allowance = Duration::micros(128);
-  // Modest connections together may have this much in flight beside the window.
-  Duration reserve = Duration::millis(24);
 };
 
 }  // namespace kahuna::node

@@ -1,5 +1,6 @@
-// Whether a modest client or a bulk load was active lately, on this node or on another. All loops of a node share
-// it, because the load of one loop or node delays the others at the journals and the links.
+// Whether a sparse client or a bulk load (flow.h) was active lately, on this node or on another.
+// All loops of a node share it, because the load of one loop or node delays the others at the
+// journals and the links.
 #pragma once
 
 #include <atomic>
@@ -9,38 +10,38 @@
 
 namespace kahuna::node {
 
-class ModestClients {
+// A flag that stays set for a second. Any thread may use it.
+class RecentFlag {
  public:
-  static constexpr Duration kMemory = Duration::seconds(1);
-  static constexpr Duration kPollInterval = Duration::millis(200);
+  static constexpr Duration kLasts = Duration::seconds(1);
 
-  void note_here(Time now) { extend(here_until_, now); }
-  void note_elsewhere(Time now) { extend(elsewhere_until_, now); }
-  bool is_active_here(Time now) const {
-    return now.nanos() < here_until_.load(std::memory_order_relaxed);
-  }
-  bool is_active(Time now) const {
-    return is_active_here(now) || now.nanos() < elsewhere_until_.load(std::memory_order_relaxed);
-  }
-  void note_bulk_load(Time now) { extend(bulk_until_, now); }
-  bool has_bulk_load(Time now) const {
-    return now.nanos() < bulk_until_.load(std::memory_order_relaxed);
-  }
-  // True for one caller in each interval, which then asks the other nodes.
-  bool take_poll(Time now) {
-    int64_t due = next_poll_.load(std::memory_order_relaxed);
-    return now.nanos() >= due && !is_active_here(now) &&
-           next_poll_.compare_exchange_strong(due, (now + kPollInterval).nanos());
+  bool is_set(Time now) const { return now.nanos() < until_.load(std::memory_order_relaxed); }
+  // Writes seldom, since all loops read the flag for each request.
+  void set(Time now) {
+    if (!is_set(now + (kLasts * 9 / 10)))
+      until_.store((now + kLasts).nanos(), std::memory_order_relaxed);
   }
 
  private:
-  // Writes seldom, since all loops read the value for each request.
-  static void extend(std::atomic<int64_t>& until, Time now) {
-    if (until.load(std::memory_order_relaxed) < (now + kMemory * 9 / 10).nanos())
-      until.store((now + kMemory).nanos(), std::memory_order_relaxed);
+  std::atomic<int64_t> until_ = 0;
+};
+
+class SparseClients {
+ public:
+  static constexpr Duration kPollInterval = RecentFlag::kLasts / 5;
+
+  bool is_active(Time now) const { return here.is_set(now) || elsewhere.is_set(now); }
+  // True for one caller in each interval, which then asks the other nodes (sparse_poll.h).
+  bool take_poll(Time now) {
+    int64_t due = next_poll_.load(std::memory_order_relaxed);
+    return now.nanos() >= due && !here.is_set(now) &&
+           next_poll_.compare_exchange_strong(due, (now + kPollInterval).nanos());
   }
 
-  std::atomic<int64_t> here_until_ = 0, elsewhere_until_ = 0, bulk_until_ = 0, next_poll_ = 0;
+  RecentFlag here, elsewhere, bulk_load;
+
+ private:
+  std::atomic<int64_t> next_poll_ = 0;
 };
 
 }  // namespace kahuna::node

@@ -1,4 +1,4 @@
-#include "kahuna/node/admission/modest_poll.h"
+#include "kahuna/node/admission/sparse_poll.h"
 
 #include <string>
 
@@ -7,27 +7,27 @@
 
 namespace kahuna::node {
 
-void poll_modest_clients(const Clock& clock, FrontendApi& service) {
+void poll_sparse_clients(const Clock& clock, FrontendApi& service) {
   if (service.view().is_closed()) return;
   for (const NodeId member : service.view().members()) {
     if (member == service.view().self()) continue;
     service.send_via(member,
-                     {.command = {.kind = kClientsRequest, .key = std::string(kModestCommand)},
-                      .timeout = ModestClients::kPollInterval,
+                     {.command = {.kind = kClientsRequest, .key = std::string(kSparsePollCommand)},
+                      .timeout = SparseClients::kPollInterval,
                       .forwarded = true,
                       .own = true},
                      [&clock, &service](const Response& response) {
                        if (!response.ok() || response.answer != Answer::kDone) return;
-                       SOMETIMES(another_node_has_a_modest_client);
-                       service.admission().modest_clients().note_elsewhere(clock.now());
+                       SOMETIMES(another_node_has_a_sparse_client);
+                       service.admission().sparse_clients().elsewhere.set(clock.now());
                      });
   }
 }
 
-Response answer_modest_poll(const Clock& clock, FrontendApi& service) {
-  ModestClients& modest = service.admission().modest_clients();
-  modest.note_bulk_load(clock.now());
-  return {.answer = modest.is_active_here(clock.now()) ? Answer::kDone : Answer::kNotSet};
+Response answer_sparse_poll(const Clock& clock, FrontendApi& service) {
+  SparseClients& sparse = service.admission().sparse_clients();
+  sparse.bulk_load.set(clock.now());
+  return {.answer = sparse.here.is_set(clock.now()) ? Answer::kDone : Answer::kNotSet};
 }
 
 }  // namespace kahuna::node

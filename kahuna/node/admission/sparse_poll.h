@@ -1,4 +1,4 @@
-// Lets a node with a bulk load learn of the modest clients of other nodes. A cluster without such
+// Lets a node with a bulk load learn of the sparse clients of other nodes. A cluster without such
 // a load sends nothing.
 #pragma once
 
@@ -8,11 +8,11 @@
 
 namespace kahuna::node {
 
-// The command of a kClientsRequest. The answer is kDone if the node has an active modest client.
-inline constexpr std::string_view kModestCommand = "modest";
+// The command of a kClientsRequest. The answer is kDone if the node has an active sparse client.
+inline constexpr std::string_view kSparsePollCommand = "modest";
 
 // Both outlive the service's last request.
-void poll_modest_clients(const Clock& clock, FrontendApi& service);
-Response answer_modest_poll(const Clock& clock, FrontendApi& service);
+void poll_sparse_clients(const Clock& clock, FrontendApi& service);
+Response answer_sparse_poll(const Clock& clock, FrontendApi& service);
 
 }  // namespace kahuna::node

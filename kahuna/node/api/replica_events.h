@@ -77,9 +77,11 @@ struct ReplicaHashed {
   uint64_t hash = 0;
 };
 
-// The least time between two writes of this loop's greedy clients; 0: none (replica/memory_policy.h).
+// The pause after each write of this loop's bulk loads (replica/memory_policy.h).
 struct WritesSlowed {
   Duration interval;
+  uint32_t percent_of_work = 0;  // is added; admission/demand.h estimates the work
+  friend bool operator==(const WritesSlowed&, const WritesSlowed&) = default;
 };
 
 // Whether the process is near its limit of memory (replica/memory_policy.h).

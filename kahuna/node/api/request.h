@@ -78,7 +78,7 @@ struct ClientTag {
   uint64_t connection = 0;  // 0: a request of the node itself, which needs no admission
   uint64_t user = 0;        // ClientConnection::user_hash
   uint32_t work_us = 0;
-  bool is_greedy = false;
+  bool is_bulk = false;  // its flow is not sparse (admission/flow.h)
 };
 
 struct Request {

@@ -4,7 +4,7 @@
 
 #include "kahuna/node/admission/admission.h"
 #include "kahuna/node/admission/connections.h"
-#include "kahuna/node/admission/modest_poll.h"
+#include "kahuna/node/admission/sparse_poll.h"
 #include "kahuna/node/handlers/activity_report.h"
 #include "kahuna/node/handlers/clients_report.h"
 
@@ -42,8 +42,8 @@ LoopAssembly::LoopAssembly(World its_world)
   serve_clients(world.host, service);
   open_transactions_ =
       service.connections().transactions().add(transactions_.locks().open_transactions());
-  service.admission().share(world.shared.modest_clients);
-  service.admission().poll_members = [this] { poll_modest_clients(*world.host.clock, service); };
+  service.admission().share(world.shared.sparse_clients);
+  service.admission().poll_members = [this] { poll_sparse_clients(*world.host.clock, service); };
   service.connections().share(world.shared.users);
   service.meter().share(world.shared.slow_log);
   service.budget()->share(world.shared.memory);
@@ -86,8 +86,9 @@ void LoopAssembly::subscribe() {
   events.subscribe<CollectionWritten>([this](const auto& event) {
     if (const auto& notify = service.frontends().on_collection) notify(event.key);
   });
-  events.subscribe<WritesSlowed>(
-      [this](const auto& event) { service.admission().space_writes(event.interval); });
+  events.subscribe<WritesSlowed>([this](const auto& event) {
+    service.admission().space_writes(event.interval, event.percent_of_work);
+  });
   events.subscribe<MemoryShort>(
       [this](const auto& event) { service.budget()->set_near_limit(event.is_short); });
   events.subscribe<LeaseExpired>([this](const auto& event) { leases_.finish(event.lease); });

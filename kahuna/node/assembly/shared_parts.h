@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "kahuna/node/admission/modest_clients.h"
+#include "kahuna/node/admission/sparse_clients.h"
 #include "kahuna/node/api/agreed_clock.h"
 #include "kahuna/node/api/clients/user_limits.h"
 #include "kahuna/node/api/freshness.h"
@@ -100,7 +100,7 @@ struct SharedParts {
   std::shared_ptr<ProgramCache> programs = std::make_shared<ProgramCache>();
   std::shared_ptr<SharedQuotas> quotas = std::make_shared<SharedQuotas>();
   std::shared_ptr<UserStates> users = std::make_shared<UserStates>();
-  std::shared_ptr<ModestClients> modest_clients = std::make_shared<ModestClients>();
+  std::shared_ptr<SparseClients> sparse_clients = std::make_shared<SparseClients>();
   std::shared_ptr<SlowLog> slow_log = std::make_shared<SlowLog>();
   std::vector<std::shared_ptr<LoopEntry>> entries;  // by loop
 };

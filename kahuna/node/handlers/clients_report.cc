@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "kahuna/node/admission/connections.h"
-#include "kahuna/node/admission/modest_poll.h"
+#include "kahuna/node/admission/sparse_poll.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/text/encoding.h"
 #include "kahuna/text/reader.h"
@@ -246,8 +246,8 @@ class ClientsCollection : public std::enable_shared_from_this<ClientsCollection>
 
 void serve_clients(Host& host, Service& service) {
   const auto serve = [&host, &service, lifetime = std::make_shared<Lifetime>()](Call&& call) {
-    if (call.request.argument() == kModestCommand)
-      return call.done(answer_modest_poll(*host.clock, service));
+    if (call.request.argument() == kSparsePollCommand)
+      return call.done(answer_sparse_poll(*host.clock, service));
     std::make_shared<ClientsCollection>(host, service, std::move(call))->start(*lifetime);
   };
   service.handlers().add(kClientsRequest, {.name = "clients",

@@ -82,11 +82,12 @@ void MemoryPolicy::review() {
       std::max(write_interval(highest, led, all), pauses ? kPausedWriteInterval : Duration());
   if (FAULT_POINT(memory_seems_to_demand_slower_writes))
     interval = std::max(interval, Duration::millis(2));
-  if (std::exchange(write_interval_, interval) != interval) groups_.publish(WritesSlowed{interval});
+  const WritesSlowed slowed{.interval = interval, .percent_of_work = pause_for_compactions()};
+  if (std::exchange(slowed_, slowed) != slowed) groups_.publish(slowed);
   const bool is_short = percent >= kShortPercent || FAULT_POINT(memory_for_requests_seems_short);
   if (std::exchange(is_short_, is_short) != is_short) groups_.publish(MemoryShort{is_short});
   if (highest >= kFreeingPressure || is_log_large_ || is_log_full_ || is_short ||
-      interval > Duration())
+      slowed != WritesSlowed())
     review_soon();
 }
 
@@ -118,6 +119,15 @@ Duration MemoryPolicy::write_interval(uint8_t pressure, size_t led, size_t all) 
   SOMETIMES(replies_slow_writers);
   const size_t room = reply_bytes_max() / kPressures * (kPressures - pressure);
   return kFillingTime / static_cast<int64_t>((room / kStoredReplyBytes * led / all) + 1);
+}
+
+// In percent of a write's work. At half of the backlog, writes get a quarter of a loop's time.
+uint32_t MemoryPolicy::pause_for_compactions() const {
+  constexpr uint32_t kPercentAtHalf = 400, kBacklogMax = 95;
+  if (!options_.store_backlog_percent) return 0;
+  const uint32_t backlog = std::min(options_.store_backlog_percent->load(), kBacklogMax);
+  if (backlog > 0) SOMETIMES(compactions_slow_writers);
+  return kPercentAtHalf * backlog / (100 - backlog);
 }
 
 Result<> MemoryPolicy::refuse_if_it_adds(const Group& group,

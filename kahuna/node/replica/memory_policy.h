@@ -3,14 +3,16 @@
 // their messages.
 //
 //   MEM1 from kFreeingPressure on, leaders free the replies that are not recent;
-//   MEM2 from kSlowingPressure on, greedy clients write at a rate that falls with the room that is left;
+//   MEM2 from kSlowingPressure on, bulk loads write at a rate that falls with the room that is left;
 //   MEM3 a loop whose own share is full refuses writes that add data. A peer's pressure never stops
 //        writes, so one small node cannot stop the cluster;
 //   MEM4 the cache of keys gets what replies and intents leave, and less while the process is near
 //        its limit;
-//   MEM5 the log stays in memory until a flush. So greedy writers pause while a flush is far behind;
+//   MEM5 the log stays in memory until a flush. So bulk loads pause while a flush is far behind;
 //   MEM6 a follower that is near its limit meanwhile drops large appends. Its leaders send them again;
-//   MEM7 a process that is near its limit admits fewer large requests (MB5 of runtime/memory_budget.h).
+//   MEM7 a process that is near its limit admits fewer large requests (MB5 of runtime/memory_budget.h);
+//   MEM8 bulk loads slow down while compactions are behind. Otherwise the engine would stop all writes,
+//        and those in the log would end as unknown.
 #pragma once
 
 #include "kahuna/node/replica/options.h"
@@ -58,6 +60,7 @@ class MemoryPolicy {
   void size_cache(size_t taken_bytes, size_t percent);
   void free_old_replies();
   Duration write_interval(uint8_t pressure, size_t led, size_t all) const;
+  uint32_t pause_for_compactions() const;
 
   Host& host_;
   GroupTable& groups_;
@@ -67,7 +70,7 @@ class MemoryPolicy {
   Proposer& proposer_;
   uint8_t pressure_ = 0, peer_pressure_ = 0;  // the latter is the highest of all peers
   Time peer_pressure_until_;
-  Duration write_interval_;  // as published
+  WritesSlowed slowed_;  // as published
   bool is_log_large_ = false, is_log_full_ = false, is_near_limit_ = false, is_short_ = false;
   Timer timer_{*host_.clock};
 };

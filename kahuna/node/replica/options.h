@@ -1,6 +1,7 @@
 // The options of the replicas of one event loop.
 #pragma once
 
+#include <atomic>
 #include <functional>
 
 #include "kahuna/journal/journal.h"
@@ -20,6 +21,8 @@ struct ReplicaOptions : SnapshotOptions {
   size_t reply_bytes = 0;                      // of those records; 0: 7/8 of cache_bytes
   // The resident memory of the process, in percent of its limit. Any loop calls it. May be empty.
   std::function<size_t()> memory_percent;
+  // The engine writes it (RocksOptions::backlog_percent), and any loop reads it. May be null.
+  std::shared_ptr<std::atomic<uint32_t>> store_backlog_percent;
   std::shared_ptr<FairShares> ephemeral_shares;  // set by the node, if it has several loops
   // Applied state is saved to the engine in the background when so many entries, or bytes, are unsaved. At
   // unsaved_factor times as many, applying waits for the engine. Higher values merge more writes of one key.

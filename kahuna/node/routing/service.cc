@@ -555,6 +555,7 @@ void Service::write(Token token, PartitionId id, partition::Command& command, bo
 
 void Service::forward(Request& request, PartitionId id, NodeId leader, Origin origin) {
   note_wait(origin, Wait::kLeader);
+  admission_->pass_on(origin.permit);
   const Token token = add(request, id, std::move(origin), Awaited::kOtherNode);
   pending_.find(token)->forwarded_to = leader;
   pending_.find(token)->to_leader = true;

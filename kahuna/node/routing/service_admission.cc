@@ -43,8 +43,7 @@ void Service::ask(Request&& request, CountedPtr<Responder> responder, uint64_t i
   if (!demand) return ask(request, std::move(origin));
   origin.permit = admission_->open(*flow, *demand);
   const bool is_admitted = admission_->try_admit(origin.permit);
-  request.client = {flow->id, flow->user_hash, demand->work_us,
-                    host_.clock->now() < flow->greedy_until};
+  request.client = {flow->id, flow->user_hash, demand->work_us, !flow->is_sparse(now())};
   is_admitted ? ask(request, std::move(origin)) : await_admission(request, std::move(origin));
 }
 
@@ -63,8 +62,7 @@ void Service::await_admission(Request& request, Origin&& origin) {
   const Admission::Permit permit = origin.permit;
   if (unadmitted_ >= options_.requests_max && admission_->open_requests(permit) > kFewRequests)
     return refuse(origin, overloaded());
-  const Time until =
-      request.deadline.end_of_wait(now(), admission_->longest_wait(request.deadline.left(now())));
+  const Time until = admission_->last_start(request.deadline);
   const Token token = add(request, kMetaPartition, std::move(origin), Awaited::kAdmission, until);
   if (request.kind() == partition::kLock) unadmitted_locks_.emplace(operation_key(request), token);
   Pending& pending = *pending_.find(token);

@@ -1,5 +1,6 @@
 // Requests between the event loops of a node (S9 of service.h).
 
+#include "kahuna/node/admission/admission.h"
 #include "kahuna/node/routing/service.h"
 #include "runtime/probe.h"
 
@@ -17,6 +18,7 @@ void Service::cross(Request& request, size_t loop, Origin origin) {
     if (auto admitted = origin.asker->admit_answer(0); !admitted)
       return refuse(origin, std::move(admitted.error()));
   SOMETIMES(request_crosses_loops);
+  admission_->pass_on(origin.permit);
   const void* client = origin.asker.get();
   const Token token = pending_.add({.origin = std::move(origin),
                                     .kind = request.kind(),

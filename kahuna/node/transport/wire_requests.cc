@@ -141,7 +141,7 @@ static constexpr uint8_t kHidesVersions = 16;  // of its flags
       request.partition.value(), body, c.heard.value(),
       request.at == kLatest ? 0 : request.at.value(), request.age.value(), request.again,
       confirmation, static_cast<uint32_t>(request.client.connection), request.client.work_us,
-      request.client.user, request.client.is_greedy,
+      request.client.user, request.client.is_bulk,
       static_cast<uint32_t>(request.deadline.margin().micros())));
   return bytes_of(b);
 }
