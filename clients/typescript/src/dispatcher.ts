@@ -346,8 +346,9 @@ export class Dispatcher {
         members = [...this.members.slice(cut), ...this.members.slice(0, cut)];
       }
     }
-    const result = await this.collect(operation);
-    if (result) return result;
+    const collected = await this.collect(operation);
+    if (collected && !collected.error) return collected;
+    queued ??= collected;
     if (queued) throw queueTimeout(request, queued);
     const details = [...reasons].map(([endpoint, reason]) => `; ${endpoint}: ${reason}`).join('');
     throw new Unavailable(`no node served the request in time${details}`, { reason });
@@ -366,9 +367,10 @@ export class Dispatcher {
     return this.runtime.now() >= deadline - marginMs && !request.again;
   }
 
-  /** Awaits the answers to earlier copies. Returns the result if one has succeeded. */
+  /** Awaits the answers to earlier copies. Returns a result, or else a timeout in a queue. */
   private async collect(operation: Operation): Promise<Response | undefined> {
     const { request, deadline, openCopies, options } = operation;
+    let queued: Response | undefined;
     for (let copy; (copy = openCopies.at(-1)); openCopies.pop()) {
       const response = await copy[0]
         .collect(copy[1], Math.max(0, deadline - this.runtime.now()), options.signal)
@@ -377,8 +379,9 @@ export class Dispatcher {
       this.learn(response);
       if (!response.error && !response.provisional) return response;
       if (mayHaveRun(response)) request.again = true;
+      if (isQueueTimeout(response)) queued = response;
     }
-    return undefined;
+    return queued;
   }
 
   private async attempt(

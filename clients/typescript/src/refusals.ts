@@ -60,6 +60,9 @@ export function unknownOutcome(cause: unknown, effect: string): UnknownOutcome {
   const text = (cause as Error | undefined)?.message ?? String(cause);
   const reason = cause instanceof KahunaError ? cause.reason : undefined;
   // A queue's timeout promises that nothing was written.
-  const details = { cause, reason: reason === 'queue-timeout' ? undefined : reason };
-  return new UnknownOutcome(`${text}; ${effect}`, details);
+  if (reason === 'queue-timeout')
+    return new UnknownOutcome(`${effect}; one attempt has timed out behind other requests`, {
+      cause,
+    });
+  return new UnknownOutcome(`${effect}; one attempt has ended with: ${text}`, { cause, reason });
 }

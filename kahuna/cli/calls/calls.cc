@@ -27,7 +27,8 @@ Error with_advice(Error error, const ConnectOptions& connect) {
   if (error.code == ErrorCode::kWrongCluster || error.code == ErrorCode::kVersion) return error;
   // Of a file on this machine: the cluster was not asked.
   const bool is_local = error.code == ErrorCode::kNotFound || error.code == ErrorCode::kIo;
-  const bool is_up = error.code == ErrorCode::kNoSpace || error.code == ErrorCode::kOverloaded;
+  const bool is_up = error.code == ErrorCode::kNoSpace || error.code == ErrorCode::kOverloaded ||
+                     error.reason == Reason::kNoLeader;
   if (status_of(error.code) != kUnavailable || is_up || is_local) return error;
   if (error.reason == Reason::kTls) {
     error.text +=

@@ -160,6 +160,11 @@ void refuse_type(http::Response& response, Type type, Reason cause) {
     case Type::kDoesNotExist:
       return refuse(response, 404, "there is no such key", {{"cache-control", "no-cache"}});
     case Type::kRetry:
+      if (cause == Reason::kQueueTimeout)
+        return refuse(response, 503, cause,
+                      "nothing was changed: the request has waited too long for other requests, "
+                      "or for its user's rate limit; try again",
+                      {{"retry-after", "1"}});
       return refuse(
           response, 503, cause,
           "nothing was changed: a transaction has locked the key, or the cluster has no leader "

@@ -292,9 +292,10 @@ class Dispatcher:
                 self._leave(endpoint)
             if is_watch and endpoint in self._endpoints and reasons.keys() >= set(self._endpoints):
                 members = self.runtime.random.sample(self._members, len(self._members))
-        if result := await self._collect(operation):
-            return result
-        if queued:
+        collected = await self._collect(operation)
+        if collected and not collected.error:
+            return collected
+        if queued := queued or collected:
             raise queue_timeout(request, queued)
         details = "".join(f"; {endpoint}: {reason}" for endpoint, reason in reasons.items())
         raise Unavailable(f"no node served the request in time{details}", reason=cause)
@@ -308,7 +309,8 @@ class Dispatcher:
             )
 
     async def _collect(self, operation: _Operation) -> Response | None:
-        """Awaits the answers to earlier copies. Returns the result if one has succeeded."""
+        """Awaits the answers to earlier copies. Returns a result, or else a timeout in a queue."""
+        queued = None
         wait = Wait(operation.attempts.end, math.inf, operation.stopped, lambda _: None)
         while operation.open_copies:
             connection, request_id = operation.open_copies[-1]
@@ -324,7 +326,9 @@ class Dispatcher:
             if not response.error and not response.provisional:
                 return response
             operation.request.again |= may_have_run(response)
-        return None
+            if _is_queue_timeout(response):
+                queued = response
+        return queued
 
     def _take_pool(self) -> tuple[object, Pool]:
         scope = self.runtime.scope()

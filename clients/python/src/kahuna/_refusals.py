@@ -46,9 +46,10 @@ def check_refusal(request: Request, refusal: Response, has_open_copies: bool) ->
 
 
 def unknown_outcome(cause: KahunaError, effect: str) -> UnknownOutcome:
-    """It never has the reason of a queue's timeout, which promises that nothing was written."""
-    reason = None if cause.reason == QUEUE_TIMEOUT else cause.reason
-    return UnknownOutcome(f"{cause}; {effect}", reason=reason)
+    """It has neither the reason nor the text of a queue's timeout, which promise that nothing was written."""
+    if cause.reason == QUEUE_TIMEOUT:
+        return UnknownOutcome(f"{effect}; one attempt has timed out behind other requests")
+    return UnknownOutcome(f"{effect}; one attempt has ended with: {cause}", reason=cause.reason)
 
 
 def queue_timeout(request: Request, refusal: Response) -> Unavailable:
