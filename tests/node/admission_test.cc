@@ -210,6 +210,8 @@ TEST_F(AdmissionTest, ARequestQueuesWhileTheRestOfItsTimeoutCoversItsWork) {
   EXPECT_NEAR(longest_wait_ms(2'000), 1'600, 1);
   EXPECT_EQ(longest_wait_ms(200), 100);
   EXPECT_EQ(longest_wait_ms(10'000), 9'000);
+  EXPECT_FALSE(admission_.can_end_by({host_.now(), Duration::millis(190)}));
+  EXPECT_TRUE(admission_.can_end_by({host_.now(), Duration::millis(210)}));
 }
 
 TEST_F(AdmissionTest, OnlyASlowRenewalShrinksTheWindow) {
@@ -307,7 +309,7 @@ TEST_F(AdmissionTest, ALargeRequestIsFollowedByAPauseBesideASparseClient) {
   admission_.sparse_clients().elsewhere.set(host_.now());
   host_.advance(Duration::millis(10));
   end_first();
-  host_.advance(Duration::millis(29));
+  host_.advance(Duration::millis(19));
   EXPECT_TRUE(running_.empty());
   host_.advance(Duration::millis(2));
   EXPECT_EQ(running_.size(), 1);

@@ -122,7 +122,7 @@ TEST_F(WindowTest, TheWindowFallsBelowOneRequestOnlyBesideASparseClient) {
   const Path path{.work_us = 4'000, .service = Duration::millis(25)};
   EXPECT_GT(run(path).busy, 0.95);
   has_sparse_client_ = true;
-  EXPECT_NEAR(run(path).busy, 0.25, 0.05);
+  EXPECT_NEAR(run(path).busy, 0.33, 0.05);
 }
 
 TEST(WorkInFlight, AShareLeavesOnceAtTheEndOfTheNextPeriod) {

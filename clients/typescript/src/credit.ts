@@ -4,7 +4,6 @@ import type { Response } from './schema';
 
 const REQUEST_BYTES = 256; // a request counts for so much beside its bytes
 const WINDOW_MIN = 64 << 10;
-const FIRST_WINDOW = 1 << 20;
 const WINDOW_MAX = 16 << 20;
 
 /** The place of a request among the bytes that were sent. */
@@ -28,7 +27,7 @@ export class Credit {
   private first = 0;
   private sent = 0;
   private taken = 0;
-  private window = FIRST_WINDOW;
+  private window = WINDOW_MIN;
 
   /** Undefined: the request must wait. */
   spend(bytes: number): Spent | undefined {

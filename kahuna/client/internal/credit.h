@@ -7,7 +7,7 @@
 // therefore keeps no credit from the commit that would free that lock.
 //
 // The window follows the latency. For example, with a target of 125 ms and a node that serves
-// 20 MB/s, it settles near 2.5 MB.
+// 20 MB/s, it settles near 2.5 MB. It begins at its least size, since many clients may start at once.
 #pragma once
 
 #include <algorithm>
@@ -22,7 +22,7 @@ class Credit {
  public:
   // A request counts for so much beside its bytes.
   static constexpr uint64_t kRequestBytes = 256;
-  static constexpr uint64_t kWindowMin = 64 << 10, kFirstWindow = 1 << 20, kWindowMax = 16 << 20;
+  static constexpr uint64_t kWindowMin = 64 << 10, kWindowMax = 16 << 20;
 
   // The place of a request among the bytes that were sent. All 0: the request has needed no credit.
   struct Spent {
@@ -61,7 +61,7 @@ class Credit {
   void return_all() { taken_ = sent_; }
 
  private:
-  uint64_t sent_ = 0, taken_ = 0, window_ = kFirstWindow;
+  uint64_t sent_ = 0, taken_ = 0, window_ = kWindowMin;
 };
 
 }  // namespace kahuna::client

@@ -118,7 +118,7 @@ void Admission::note_bulk_load(Time now) {
     host_.scheduler->post(alarm_.guard([this] { poll_members(); }));
 }
 
-// Half of the time is left for the queue in any case, since the latency may be out of date.
+// The request gets half of its time in any case, since the latency may fall meanwhile.
 Time Admission::last_start(const Deadline& deadline) const {
   const Duration left = deadline.left(host_.clock->now());
   const Duration for_work = std::min(window_.time_to_end(), left / 2);

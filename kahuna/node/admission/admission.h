@@ -65,8 +65,12 @@ class Admission {
   // Admits all requests from now on, for a node that stops.
   void stop();
 
-  // The latest time at which a request that arrives now can begin, and still meet its deadline.
+  // A request that arrives now leaves the queue by this time.
   Time last_start(const Deadline& deadline) const;
+  // False: a write that begins now would probably end as unknown.
+  bool can_end_by(const Deadline& deadline) const {
+    return host_.clock->now() + (window_.time_to_end() / 2) <= deadline.end();
+  }
   // Whether the user of the request has a rate limit.
   bool is_throttled(Permit permit);
   // The requests that the permit's connection has queued or in flight.

@@ -10,6 +10,7 @@ namespace {
 
 // A period lasts a few latencies, so only a request that waits for something else outlasts it.
 constexpr Duration kPeriodMin = Duration::millis(25), kPeriodMax = Duration::millis(500);
+constexpr int64_t kPauseTimesMax = 2;  // so a bulk load keeps a third of the time
 
 double ratio(Duration part, Duration whole) {
   return static_cast<double>(part.nanos()) / static_cast<double>(whole.nanos());
@@ -27,9 +28,8 @@ void Window::advance(Time now) {
 
 // An exponential decay, in steps.
 void Window::forget_old_work(Time now) {
-  if (now == ended_at_) return;
-  const Duration memory = target(options_.delay);
-  ended_us_ *= ratio(memory, memory + (now - std::exchange(ended_at_, now)));
+  const Duration memory = target(options_.delay), passed = now - std::exchange(ended_at_, now);
+  if (passed > Duration()) ended_us_ *= ratio(memory, memory + passed);
   // The queues drain once when a sparse client appears. So count_write() sees an idle cluster.
   const bool was_beside_sparse = std::exchange(is_beside_sparse_, sparse_clients->is_active(now));
   if (is_beside_sparse_ && !was_beside_sparse) ended_us_ = 0;
@@ -56,7 +56,7 @@ void Window::count_bulk(uint32_t work_us, Duration took, bool may_pause, Time no
   SOMETIMES(admission_pauses_after_a_large_request);
   const Duration pause =
       std::min(took * static_cast<int64_t>(work_us - size) / static_cast<int64_t>(size),
-               took * (kLatencies - 1));
+               took * kPauseTimesMax);
   paused_until_ = std::max(paused_until_, now + std::min(pause, kPeriodMax));
 }
 

@@ -74,7 +74,7 @@ void Service::await_admission(Request& request, Origin&& origin) {
 
 void Service::on_admitted(Token token) {
   const Pending& pending = *pending_.find(token);
-  if (now() > pending.due) {
+  if (now() > pending.due || (pending.writes && !admission_->can_end_by(pending.deadline))) {
     admission_->count_timeout();
     return time_out(token);
   }
