@@ -96,6 +96,7 @@ kahuna_command_test(dashboard_types COMMAND tsc --noEmit --strict --target es202
                     --baseUrl ${NODE_MODULES} ${page}/page.ts ${page}/lookup.ts
                     LABELS gateway release-only PACKAGES node-typescript COVERS kahuna/gateway/operators/page)
 kahuna_script_test(greedy_clients memory/greedy.py ${server} LABELS gateway COVERS kahuna/node/ephemeral)
+kahuna_script_test(returning_follower memory/returning_follower.py ${server} COVERS kahuna/node/replica kahuna/node/transport)
 kahuna_script_test(large_requests memory/large.py ${server} LABELS gateway COVERS kahuna/node/ephemeral)
 kahuna_script_test(input input/stories.py ${server} LABELS gateway PACKAGES npm COVERS kahuna/gateway/routes kahuna/gateway/operators)
 

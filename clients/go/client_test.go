@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/encoding/gzip"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"kahuna"
@@ -96,6 +98,29 @@ func TestAStoredRefusalSettlesALostAnswer(t *testing.T) {
 	// A new client has no watermark yet, so it asks for one before its first write.
 	if len(ids) < 2 || ids[0] != ids[1] || strings.HasPrefix(ids[0], "0:") {
 		t.Fatal(ids)
+	}
+}
+
+func TestAWriteIsNotDoneIfEachCopyIsRefused(t *testing.T) {
+	refusing := kahuna.Config{Timeout: time.Second, DialOptions: []grpc.DialOption{grpc.WithUnaryInterceptor(
+		func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+			if _, isWrite := request.(interface{ GetRequestId() string }); !isWrite {
+				return invoke(ctx, method, request, reply, conn, options...)
+			}
+			for _, option := range options {
+				switch each := option.(type) {
+				case grpc.TrailerCallOption:
+					*each.TrailerAddr = metadata.Pairs("kahuna-outcome", "not-applied")
+				case grpc.PeerCallOption:
+					each.PeerAddr.Addr = &net.TCPAddr{}
+				}
+			}
+			return status.Error(codes.Unavailable, "no leader")
+		})}}
+	err := errorOf(connect(t, refusing).Add(t.Context(), "never", 1))
+	expect(t, err, kahuna.ErrUnavailable)
+	if errors.Is(err, kahuna.ErrUnknownOutcome) {
+		t.Fatal(err)
 	}
 }
 

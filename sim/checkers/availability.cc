@@ -114,20 +114,6 @@ bool is_timeout_under_load(const Failure& failure) {
              period.commit * kStepsOfACommit + period.stall + period.transfer * failure.load();
 }
 
-// A window below the work of one commit admits few of them a second. A transaction has many steps,
-// so it can time out while the node refuses other requests as overloaded.
-bool waits_for_admission(const Failure& failure) {
-  const FailedRequest& own = failure.request;
-  const auto is_refused = [](const FailedRequest& each) {
-    return each.error.text.contains("has waited for too long");
-  };
-  return is_refused(own) ||
-         (failure.is(ErrorCode::kTimeout) && has_reached_its_deadline(failure) &&
-          std::ranges::any_of(failure.history.failed_requests(), [&](const FailedRequest& each) {
-            return is_refused(each) && each.began < own.ended && own.began < each.ended;
-          }));
-}
-
 bool is_beyond_retention(const Failure& failure) {
   // The lead of the cluster's clock, and the earlier requests of a listing or transaction.
   constexpr Duration kEarlier = Duration::seconds(10);
@@ -186,9 +172,6 @@ constexpr std::array kExemptions{
                 return f.lowered.requests_of_a_loop &&
                        (f.says(" requests in flight") || f.is_busy());
               }},
-    Exemption{
-        "window of admission",
-        [](const Failure& f) { return f.lowered.admission_window && waits_for_admission(f); }},
     Exemption{"operations of a client",
               [](const Failure& f) {
                 return f.lowered.operations_of_a_client && f.says("too many operations in flight");

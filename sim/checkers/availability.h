@@ -20,7 +20,6 @@ namespace kahuna::sim {
 struct LoweredLimits {
   bool stored_replies = false;
   int64_t stored_replies_max = INT64_MAX;  // of a partition
-  bool admission_window = false;
   bool requests_of_a_loop = false, operations_of_a_client = false, connections = false;
   bool request_memory = false, unread_replies = false, transaction_bytes = false;
   bool ephemeral_memory = false, idle_time = false, kept_events = false;

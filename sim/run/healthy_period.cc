@@ -13,7 +13,6 @@ LoweredLimits lowered_limits(const ClusterOptions& cluster, const Workload& work
   return {.stored_replies =
               workload.limits.drops_operation_records || cluster.reply_kept_ms < real.reply_kept_ms,
           .stored_replies_max = static_cast<int64_t>(cluster.operation_records_max),
-          .admission_window = cluster.has_small_window,
           .requests_of_a_loop = cluster.requests_max < real.requests_max,
           .operations_of_a_client = workload.in_flight_max < Workload().in_flight_max,
           .connections = workload.limits.refuses_sessions,

@@ -170,6 +170,21 @@ TEST(Http1, AHealthCheckReachesTheSiteOfAFullPort) {
   EXPECT_FALSE(busy.closed);
 }
 
+TEST(Http1, AFullPortServesItsMetricsAndReportsItsFirstRefusal) {
+  int reports = 0;
+  Limits limits{.connections_max = 1, .refused_max = 1};
+  limits.on_crowded = [&reports] { ++reports; };
+  World world(limits);
+  Caller busy(world.host, world.address);
+  busy.send(get("/late"));
+  world.host.settle();
+  EXPECT_EQ(reports, 0);
+  EXPECT_FALSE(world.ask(get("/metrics")).starts_with("HTTP/1.1 503 "));
+  EXPECT_TRUE(world.ask(get("/hello")).starts_with("HTTP/1.1 503 "));
+  EXPECT_EQ(world.state.asked.size(), 2u);
+  EXPECT_EQ(reports, 1);
+}
+
 TEST(Http1, RequestsUnderWayAreAnsweredBeforeThePortCloses) {
   World world;
   Caller idle(world.host, world.address), busy(world.host, world.address);

@@ -43,15 +43,9 @@ TEST_F(Availability, AcceptsAShortTimeoutBehindTheLocksOfASession) {
   EXPECT_FALSE(passes());
 }
 
-TEST_F(Availability, AcceptsATimeoutWhileALoweredWindowRefusesOtherRequests) {
-  period.lowered.admission_window = true;
-  fails_after(10'000, ErrorCode::kTimeout);
-  EXPECT_FALSE(passes());
-  FailedRequest refused = request;
-  refused.error = {ErrorCode::kOverloaded, "the request has waited for too long"};
-  history.note_failure(refused);
-  EXPECT_TRUE(passes());
-  period.lowered.admission_window = false;
+TEST_F(Availability, RejectsARequestThatTimesOutInTheQueueOfAnIdleNode) {
+  fails_after(9'000, ErrorCode::kOverloaded);
+  request.error.text = "the request has waited for too long";
   EXPECT_FALSE(passes());
 }
 
