@@ -462,8 +462,8 @@ void Dispatcher::transmit(Operation& operation, Session& session) {
   }
   operation.state = Operation::State::kSent;
   operation.sent_at = now;
-  operation.credit =
-      operation.needs_credit() ? session.credit.spend(request.size()) : Credit::Spent();
+  const size_t bytes = FAULT_POINT(request_spends_all_credit) ? Credit::kWindowMin : request.size();
+  operation.credit = operation.needs_credit() ? session.credit.spend(bytes) : Credit::Spent();
   arm(operation, now + (session.is_responsive() ? options_.attempt_timeout : kRecheck));
 }
 
@@ -694,6 +694,7 @@ void Dispatcher::wake_at(Time due) {
 
 std::optional<Error> Dispatcher::on_due(Operation& operation) {
   const Time now = host_.clock->now();
+  CHECK(operation.state != Operation::State::kHeld || !sessions_[operation.node]->held.empty());
   if (now >= operation.deadline.end()) {
     if (operation.state == Operation::State::kHeld) operation.last_error = no_credit();
     if (operation.state == Operation::State::kSent)

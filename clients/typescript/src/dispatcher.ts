@@ -348,7 +348,7 @@ export class Dispatcher {
     }
     const collected = await this.collect(operation);
     if (collected && !collected.error) return collected;
-    queued ??= collected;
+    queued ??= collected?.text.toString();
     if (queued) throw queueTimeout(request, queued);
     const details = [...reasons].map(([endpoint, reason]) => `; ${endpoint}: ${reason}`).join('');
     throw new Unavailable(`no node served the request in time${details}`, { reason });
