@@ -14,6 +14,7 @@ from typing import Any
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import Cluster
+from harness.resp import Client
 
 import kahuna
 
@@ -37,7 +38,7 @@ class Results(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.cluster = cls.enterClassContext(Cluster(PROGRAM, protocols=["http"], flags=["--partitions", 4]))
+        cls.cluster = cls.enterClassContext(Cluster(PROGRAM, protocols=["http", "redis"], flags=["--partitions", 4]))
 
     def call(self, method: str, node: int = 0, **fields: object) -> Any:
         with closing(http.client.HTTPConnection(self.cluster.addresses("http")[node % 3], timeout=60)) as line:
@@ -103,6 +104,19 @@ class Results(unittest.TestCase):
             for n in range(20):
                 moment = db.now()
                 self.assertGreater(int(self.call("Keys/Put", 1, key=f"price{n}")["version"]), moment)
+
+    def test_a_plan_that_has_met_a_list_never_runs_under_its_id(self) -> None:
+        redis = self.enterContext(Client(self.cluster.ports("redis")[0]))
+        for count in 0, 6:  # the keys lie in one partition, or in several
+            redis("RPUSH", "was-a-list", "job")
+            written = ["was-a-list", *(f"beside-list{i}" for i in range(count))]
+            steps = [{"get": "was-a-list"}, *({"put": {"key": key, "value": "MQ=="}} for key in written)]
+            request = {"then": steps, "requestId": f"{self.call('Keys/Put', key='any')['watermark']}:{uuid.uuid4()}"}
+            for node in range(3):
+                with self.assertRaisesRegex(Failure, "not-applied.*'was-a-list' "):
+                    self.call("Transactions/Run", node, **request)
+                redis("DEL", "was-a-list")
+            self.assertEqual(redis("EXISTS", *written), 0)
 
     def test_a_retry_gets_the_popped_job_or_an_error(self) -> None:
         others = [f"count{i}" for i in range(6)]  # they lie in several partitions

@@ -12,6 +12,7 @@
 #include "kahuna/node/routing/request_keys.h"
 #include "kahuna/node/routing/requests.h"
 #include "kahuna/partition/format/position.h"
+#include "kahuna/partition/format/refusal_note.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
@@ -626,6 +627,10 @@ void Service::on_write(Token token, Result<partition::Reply>&& reply) {
   if (!reply)
     return finish(token, {.error = std::move(reply.error()), .route = route_of(pending->partition)});
   hear({reply->stamp, reply->version});
+  // After a merge, the retry of a plan of several partitions comes this way.
+  if (reply->replayed && pending->kind == partition::kCommit)
+    if (std::optional<Error> refusal = partition::refusal_in(reply->body))
+      return finish(token, {.error = *std::move(refusal), .replayed = true});
   Response response = response_of(std::move(*reply));
   if (response.error.code == ErrorCode::kWrongPartition)
     response.route = route_of(pending->partition);

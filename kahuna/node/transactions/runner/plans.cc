@@ -8,10 +8,12 @@
 #include "kahuna/node/transactions/uploads.h"
 #include "kahuna/partition/format/paged_strings.h"
 #include "kahuna/partition/format/position.h"
+#include "kahuna/partition/format/refusal_note.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/partition/state/steps.h"
 #include "runtime/deadline.h"
 #include "runtime/memory_refusals.h"
+#include "runtime/probe.h"
 #include "runtime/reason.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -158,6 +160,7 @@ class PlanUnit final : public TxnUnit {
   bool may_share() const { return !shows_versions_ && !written.empty() && !swaps_; }
 
   Result<AttemptEnd> attempt(Batch& batch) override {
+    if (refusal_) return store_refusal(batch);
     ASSIGN_OR_RETURN(txn::Attempt * attempt,
                      batch.begin({.keys_max = SIZE_MAX, .bytes_max = SIZE_MAX}));
     std::vector<PlanUnit*> units = batch.units<PlanUnit>();
@@ -175,9 +178,11 @@ class PlanUnit final : public TxnUnit {
       }
       PlanUnit* unit = units[ran];
       const Result<bool> held = unit->evaluate(batch.s, keys, batch.is_shared());
-      // A key may have become a list since an earlier run, whose result the client must get.
+      // An earlier run may have committed, and its result then counts.
       if (!held && !std::exchange(unit->was_refused_, true)) {
         unit->may_have_run = true;
+        if (held.error().reason == Reason::kWrongType && unit->receipt.client != 0)
+          unit->refusal_ = held.error();
         return AttemptEnd::kAgain;
       }
       ASSIGN_OR_RETURN(unit->held_, held);
@@ -213,6 +218,20 @@ class PlanUnit final : public TxnUnit {
   }
 
  private:
+  // A plan with a get shares no batch.
+  Result<AttemptEnd> store_refusal(Batch& batch) {
+    CHECK(!batch.is_shared());
+    SOMETIMES(plan_stores_its_refusal);
+    if (const auto begun = batch.begin({.one_partition = true}); !begun)
+      return kahuna::fail(begun.error());
+    txn::CommitAs how;
+    how.receipts.push_back({receipt, partition::note_of_refusal(*refusal_)});
+    ASSIGN_OR_RETURN(const auto committed, batch.commit(std::move(how)));
+    if (!committed) return AttemptEnd::kConflict;
+    call_.done({.error = *std::move(refusal_), .replayed = true});
+    return AttemptEnd::kDone;
+  }
+
   std::string note() const {
     const auto has_results = [this](const auto& part) {
       return partition::has_results(held_ ? part->then() : part->otherwise());
@@ -267,6 +286,8 @@ class PlanUnit final : public TxnUnit {
   }
 
   void respond(const txn::Committed& committed, const std::string& body) {
+    if (std::optional<Error> refusal = partition::refusal_in(body))
+      return call_.done({.error = *std::move(refusal), .replayed = true});
     call_.done({.answer = Answer::kDone,
                 .version = committed.version,
                 .replayed = committed.replayed,
@@ -340,8 +361,9 @@ class PlanUnit final : public TxnUnit {
   const std::shared_ptr<const Uploaded> uploaded_;  // null: the request has the whole plan
   std::vector<Body<txn::Transaction>> parts_;
   bool shows_versions_ = false, has_requested_turns_ = false;
-  bool swaps_ = false;        // it writes a key that it compares
-  bool was_refused_ = false;  // and has then asked for its receipt
+  bool swaps_ = false;            // it writes a key that it compares
+  bool was_refused_ = false;      // and has then asked for its receipt
+  std::optional<Error> refusal_;  // the next attempt stores it
   // The last attempt sets the following.
   bool held_ = false;
   bool is_overwritten_ = false;     // a later plan of the same commit writes one of its keys
