@@ -615,12 +615,13 @@ class ClientOfASlowNode : public ClientTest {
     world_.settle();
   }
   const std::string value_ = std::string(100'000, 'v');
+  const std::string small_value_ = std::string(6'000, 'v');  // eleven fill the first window
   size_t served_ = 0;
 };
 
 TEST_F(ClientOfASlowNode, ABurstWaitsInTheClientAndKeepsItsOrder) {
   std::vector<decltype(set(""))> all;
-  for (int i = 0; i < 70; ++i) all.push_back(set(std::to_string(i), value_));
+  for (int i = 0; i < 70; ++i) all.push_back(set(std::to_string(i), small_value_));
   world_.settle();
   EXPECT_EQ(node(1).asked.size(), 11u) << "the first window";
   client_->ask({.kind = uint8_t(wire::RequestKind::LockRenew), .writes = true, .key = "lock"},
@@ -651,18 +652,27 @@ TEST_F(ClientOfASlowNode, ThreeTimesItsRateLeavesNoOutcomeUnknown) {
   EXPECT_EQ(endings[ErrorCode::kOk] + endings[ErrorCode::kOverloaded], all.size());
 }
 
-TEST_F(ClientOfASlowNode, TimeoutsShrinkTheWindow) {
-  for (int i = 0; i < 11; ++i) set("first", value_, {.timeout = 200_ms});
+TEST_F(ClientOfASlowNode, QuickAnswersWidenTheWindowAndTimeoutsShrinkIt) {
+  const auto sent_at_once = [this](size_t count, Duration timeout) {
+    const size_t before = node(1).asked.size();
+    for (size_t i = 0; i < count; ++i) set("k", value_, {.timeout = timeout});
+    world_.settle();
+    return node(1).asked.size() - before;
+  };
+  const auto silent = std::exchange(node(1).script, [](const Asked&) { return Told(); });
+  sent_at_once(60, 10_s);
+  world_.advance(100_ms);
+  node(1).script = silent;
+  ASSERT_EQ(sent_at_once(11, 200_ms), 11u);
   world_.advance(1_s);
-  ASSERT_EQ(node(1).asked.size(), 11u);
-  for (int i = 0; i < 11; ++i) set("second", value_);
-  world_.advance(200_ms);
-  EXPECT_EQ(node(1).asked.size(), 13u) << "one for each of two pongs, and not eleven";
+  EXPECT_LE(sent_at_once(11, 10_s), 5u);
 }
 
 TEST_F(ClientOfASlowNode, WritesThatWaitForALockKeepNoCreditFromLaterRequests) {
-  for (int i = 0; i < 11; ++i) set("locked", value_);
+  for (int i = 0; i < 11; ++i) set("locked", small_value_);
   set("commit");
+  world_.settle();
+  ASSERT_EQ(node(1).asked.back().key, "locked");
   world_.advance(400_ms);
   EXPECT_EQ(node(1).asked.back().key, "commit");
 }
