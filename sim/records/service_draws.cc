@@ -40,7 +40,7 @@ Terms draw_terms(RandomStream& random, const Round& round, bool creates) {
   }
   if (gives()) terms.min = base + draw_between(random, 0, creates ? 10 : 12);
   if (gives()) terms.cycle = random.chance(1, 2);
-  if (gives()) terms.gapless = random.chance(1, 3);
+  if (gives()) terms.gapless = random.chance(creates ? 1 : 2, 3);
   return terms;
 }
 

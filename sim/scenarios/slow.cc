@@ -235,7 +235,7 @@ constexpr Scenario kSlowScenarios[] = {
     {"slow-forwarding",
      "forwarding overloads the links: leadership stays, abandoned requests are dropped",
      SLOW ",rate=1000,keys=5000,hot-percent=0,clients=8,processes=200,mix.set=90,mix.get=10,value-"
-          "bytes-max=20000,timeout=1s," THIN_LINKS,
+          "bytes-max=20000,timeout=1s,expiry=0,leases=0," THIN_LINKS,
      "", requests_fill_the_links},
 };
 #undef SLOW
