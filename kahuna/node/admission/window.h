@@ -101,7 +101,7 @@ class Window {
   // A latency under load may be so many times the usual one, for example behind a group commit.
   static constexpr int64_t kLatencies = 4;
 
-  Duration target(Duration delay) const { return delay + (idle_latency_ * kLatencies); }
+  Duration target(Duration delay) const { return delay + (idle_latency_ * (kLatencies - 1)); }
   uint64_t size_us(Time now);
   void forget_old_work(Time now);
 
