@@ -5,6 +5,7 @@
 
 #include "kahuna/gateway/grpc/handlers.h"
 #include "kahuna/gateway/grpc/health.h"
+#include "kahuna/gateway/server/admission.h"
 
 namespace kahuna::gateway::grpc {
 namespace {
