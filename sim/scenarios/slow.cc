@@ -219,7 +219,7 @@ constexpr Scenario kSlowScenarios[] = {
      SLOW, "drift", slow_in_turns},
     {"slow-links", "requests overload the links: leadership stays, and queues stay short",
      SLOW ",rate=1000,clients=8,processes=40,mix.set=90,mix.get=10,value-bytes-max=20000,timeout="
-          "5s," THIN_LINKS,
+          "5s,expiry=0,leases=0," THIN_LINKS,
      "", links_are_full},
     {"slow-catch-up", "a follower catches up over a slow link, and still gets heartbeats",
      SLOW ",rate=500,mix.set=90,mix.get=10,value-bytes-max=20000," THIN_LINKS ","
