@@ -94,7 +94,9 @@ bool waits_behind_expired_ids(const Failure& failure) {
     return true;
   // A command of Redis has no timeout, but each of its requests to a leader has.
   const bool has_timed_out =
-      failure.is(Api::kRedis) ? failure.says(" in time") : is_timeout(failure);
+      failure.is(Api::kRedis)
+          ? failure.says_any({" in time", "timed out behind", "has waited for too long"})
+          : is_timeout(failure);
   return has_timed_out && failure.lowered.stored_replies_max < failure.load();
 }
 
