@@ -185,9 +185,11 @@ class SessionClient {
   }
 
   // Its node also aborts a session after 15 seconds, and other nodes when they cannot reach that node.
+  // A session that outlasts the retention has lost its snapshot.
   void check_early_abort() {
     const WorkloadState& state = arrival_.caller.issuer().state();
-    if (is_optimistic_ && !has_moved_ && state.now() - begun_ < Duration::seconds(10) &&
+    const Duration safe = std::min(Duration::seconds(10), state.workload.limits.retention);
+    if (is_optimistic_ && !has_moved_ && state.now() - begun_ < safe &&
         !state.world->clocks_have_leapt())
       arrival_.caller.report_violation("an optimistic session is aborted before its commit");
   }
