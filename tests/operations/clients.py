@@ -10,13 +10,14 @@ import http.client
 import json
 import pathlib
 import re
+import socket
 import sys
 import time
 import unittest
 from typing import Any
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from harness import Process, until
+from harness import Process, http2, until
 from harness.resp import Client, ErrorReply, Unanswered, encode
 from operations.servers import PROGRAM, WithNodes, fetch
 
@@ -274,6 +275,24 @@ class Users(WithRedis):
             response = connection.getresponse()
             return response.status, json.loads(response.read())
 
+    def grpc_call(self, path: str, authorization: str, request: bytes) -> bytes:
+        """Returns the reply's message, or nothing if the call has failed."""
+        with socket.create_connection(("127.0.0.1", self.founders[0].ports["http"]), timeout=60) as connection:
+            connection.sendall(
+                http2.MAGIC
+                + http2.frame(http2.SETTINGS, 0, 0)
+                + http2.head(1, "POST", path, content_type="application/grpc", authorization=authorization)
+                + http2.frame(http2.DATA, http2.END_STREAM, 1, http2.message(request))
+            )
+            with connection.makefile("rb") as frames:
+                while head := frames.read(9):
+                    payload = frames.read(int.from_bytes(head[:3]))
+                    if head[3] == http2.DATA:
+                        return payload[len(http2.message(b"")) :]
+                    if head[3] == http2.HEADERS and head[4] & http2.END_STREAM:
+                        break
+        return b""
+
     def test_renewals_and_releases_of_every_protocol_pass_the_limits_of_their_user(self) -> None:
         self.done("role", "grant", "team", "admin", "", *self.root)
         basic = "Basic " + base64.b64encode(b"ada:a long secret").decode()
@@ -292,6 +311,9 @@ class Users(WithRedis):
         rest_lock = {"resource": "rest", "owner": "YQ==", "expiresMs": 600_000, "durability": 1}
         self.assertEqual(http_call("/v1/locks/try-lock", **rest_lock)["type"], 0)
         http_call("/kahuna.v1.Locks/Acquire", name="v1", owner="a", ttlMs=600_000)
+        name, owner = http2.field(1, b"grpc"), http2.field(2, b"a")
+        grpc_lock = name + owner + http2.field(3, 600_000) + http2.field(4, 1)
+        self.grpc_call("/Locker/TryLock", basic, grpc_lock)
         lease = etcd_call("lease/grant", TTL=600)["ID"]
         key = etcd_call("lock/lock", name="ZXRjZA==", lease=lease)["key"]
 
@@ -300,9 +322,12 @@ class Users(WithRedis):
         only("SET", "large", "x" * 100_000)  # the rate is spent for a quarter of an hour
         self.assertEqual(self.post("http", "/kahuna.v1.Locks/Get", basic, name="v1")[0], 503)
         self.assertEqual(self.post("etcd", "/v3/kv/range", token, key="YQ==")[0], 429)
+        self.assertEqual(self.grpc_call("/Locker/GetLock", basic, name + http2.field(2, 1)), b"")
 
         self.assertEqual(http_call("/v1/locks/try-extend", **rest_lock)["type"], 2)
         self.assertEqual(http_call("/v1/locks/try-unlock", **rest_lock)["type"], 3)
+        self.assertIn(http2.field(2, 2), self.grpc_call("/Locker/TryExtendLock", basic, grpc_lock))
+        self.assertIn(http2.field(2, 3), self.grpc_call("/Locker/Unlock", basic, name + owner + http2.field(3, 1)))
         http_call("/kahuna.v1.Locks/Renew", name="v1", owner="a", ttlMs=600_000)
         self.assertTrue(http_call("/kahuna.v1.Locks/Release", name="v1", owner="a")["released"])
         self.assertEqual(etcd_call("lease/keepalive", ID=lease)["result"]["TTL"], "600")

@@ -56,8 +56,13 @@ void Call::submit(Request operation) {
                [](Call& call, const Reply& done) { call.reply(done.status.revision); });
 }
 
-std::shared_ptr<MemoryCharge> Call::charge_for_replies() const {
-  return method.span == Span::kShort && !method.is_urgent() ? charge() : nullptr;
+// A call that waits has no charge, since it polls and keeps no reply.
+void Call::send_to_keyspace(Request operation, node::Keyspaces::Done done, size_t pairs_bytes_max,
+                            Duration extra_time) const {
+  context.keyspaces.send(space->name, std::move(operation), std::move(done),
+                         node::Keyspaces::kTimeout + extra_time,
+                         method.span == Span::kShort ? charge() : nullptr,
+                         {.pairs_bytes_max = pairs_bytes_max, .is_release = method.is_urgent()});
 }
 
 bool Call::accepts(const Result<Reply>& reply) {

@@ -22,13 +22,12 @@ class Call : public std::enable_shared_from_this<Call> {
   template <std::invocable<Call&, Reply&> Then>
   void submit(Request operation, Then then, size_t pairs_bytes_max = 0, Duration extra_time = {}) {
     if (space->may_be_full() && adds_data(operation)) return refuse_if_full();
-    context.keyspaces.send(
-        space->name, std::move(operation),
+    send_to_keyspace(
+        std::move(operation),
         [self = shared_from_this(), then = std::move(then)](Result<Reply> reply) mutable {
           if (self->accepts(reply)) then(*self, *reply);
         },
-        node::Keyspaces::kTimeout + extra_time, charge_for_replies(),
-        {.pairs_bytes_max = pairs_bytes_max});
+        pairs_bytes_max, extra_time);
   }
   // Likewise, and answers with the header alone.
   void submit(Request operation);
@@ -94,9 +93,8 @@ class Call : public std::enable_shared_from_this<Call> {
   std::string account, account_hash;  // the hash is that which its token has matched
 
  private:
-  // Null for a call that waits, which polls and keeps no reply. Null for an urgent call too, so
-  // admission takes its request for one of the node.
-  std::shared_ptr<MemoryCharge> charge_for_replies() const;
+  void send_to_keyspace(Request operation, node::Keyspaces::Done done, size_t pairs_bytes_max,
+                        Duration extra_time) const;
   bool accepts(const Result<Reply>& reply);
   void refuse_if_full();
   Outcome<> authorize_account(Right right, const keyspace::Keys* keys) const;

@@ -74,6 +74,9 @@ std::optional<Demand> by_kind(const Request& request, size_t partitions, size_t 
     case RequestKind::Range:
       return demand(Type::kPointRead, kReadMicros + (page_items(request) / 2), bytes);
     case RequestKind::Dump: return demand(Type::kRangeRead, kCommitMicros, bytes);
+    case RequestKind::KeyspaceWrite:
+      return demand(request.is_release && is_small ? Type::kRelease : Type::kWrite, kWriteMicros,
+                    bytes);
     case RequestKind::KeyspaceAwait: return std::nullopt;
     case RequestKind::KeyspaceRead:
       return demand(request.reads_range ? Type::kRangeRead : Type::kPointRead, 2 * kReadMicros,

@@ -105,6 +105,7 @@ struct Request {
   bool inspects = false;        // a read that leaves the order of eviction alone
   bool takes_headers = false;   // a read whose sender reads the pages of strings itself
   bool reads_range = false;     // a keyspace's read that may return a whole page
+  bool is_release = false;      // a keyspace's write that ends a lock, a leadership or a lease
 
   // Set on its way.
   ClientTag client = {};

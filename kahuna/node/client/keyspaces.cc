@@ -20,7 +20,7 @@ Keyspaces::Keyspaces(Host& host, FrontendApi& service)
       ids_(random_.next()) {}
 
 void Keyspaces::send(std::string_view name, keyspace::Request operation, Done done,
-                     Duration timeout, std::shared_ptr<MemoryCharge> charge, Reading reading) {
+                     Duration timeout, std::shared_ptr<MemoryCharge> charge, Options options) {
   if (operation.what == keyspace::Request::What::kGrant && operation.leases.size() == 1 &&
       operation.leases[0] == 0)
     operation.leases[0] = draw_id();
@@ -28,8 +28,8 @@ void Keyspaces::send(std::string_view name, keyspace::Request operation, Done do
     return done(keyspace::Reply{refusal});
   read_page(
       std::make_unique<Pending>(std::string(keyspace::kNamePrefix).append(name),
-                                keyspace::Pages(std::move(operation), reading.pairs_bytes_max),
-                                std::move(done), timeout, std::move(charge), reading));
+                                keyspace::Pages(std::move(operation), options.pairs_bytes_max),
+                                std::move(done), timeout, std::move(charge), options));
 }
 
 void Keyspaces::read_page(std::unique_ptr<Pending> pending) {
@@ -41,7 +41,8 @@ void Keyspaces::read_page(std::unique_ptr<Pending> pending) {
   if (partition::properties_of(request.kind()).writes())
     request.command.operation = ids_.next(service_.view().watermark());
   request.reads_range = may_fill_a_page(operation);
-  request.is_local = pending->reading.is_local;
+  request.is_local = pending->options.is_local;
+  request.is_release = pending->options.is_release;
   const Time deadline = clock_.now() + pending->timeout;
   std::shared_ptr<MemoryCharge> charge = pending->charge;
   auto on_response = [this, pending = std::move(pending)](Response&& response) mutable {
@@ -56,7 +57,7 @@ void Keyspaces::on_page(std::unique_ptr<Pending> pending, Response& response) {
   if (!response.ok() && pending->pages.has_written()) response.error.code = ErrorCode::kUnknown;
   if (!response.ok()) return pending->done(fail(std::move(response.error)));
   auto page = keyspace::decode_reply(response.body);
-  if (page && pending->reading.is_one_page) return pending->done(*std::move(page));
+  if (page && pending->options.is_one_page) return pending->done(*std::move(page));
   auto whole = page ? pending->pages.add(std::move(*page)) : std::nullopt;
   if (!page || (whole && whole->refusal == keyspace::Refusal::kReplyLost))
     return pending->done(fail(ErrorCode::kUnknown, "the keyspace's reply was lost"));

@@ -18,10 +18,11 @@ class Keyspaces {
   static constexpr Duration kTimeout = Duration::seconds(7);
   using Done = Callback<void(Result<keyspace::Reply>)>;
 
-  struct Reading {
+  struct Options {
     bool is_local;           // as in Request
     bool is_one_page;        // the caller continues with the reply's cursor
     size_t pairs_bytes_max;  // as in keyspace::Pages
+    bool is_release;         // as in Request
   };
 
   // A loop has one at most that writes. Both outlive it.
@@ -31,7 +32,7 @@ class Keyspaces {
   // are added to `charge`.
   void send(std::string_view name, keyspace::Request operation, Done done,
             Duration timeout = kTimeout, std::shared_ptr<MemoryCharge> charge = nullptr,
-            Reading reading = {false, false, 0});
+            Options options = {false, false, 0, false});
   // For a lease or an upload. It is positive.
   int64_t draw_id() { return int64_t(random_.next() >> 1 | uint64_t{1} << 62); }
 
@@ -42,7 +43,7 @@ class Keyspaces {
     Done done;
     Duration timeout;
     std::shared_ptr<MemoryCharge> charge;
-    Reading reading;
+    Options options;
   };
   void read_page(std::unique_ptr<Pending> pending);
   void on_page(std::unique_ptr<Pending> pending, Response& response);

@@ -43,7 +43,9 @@ void Service::ask(Request&& request, CountedPtr<Responder> responder, uint64_t i
   if (!demand) return ask(request, std::move(origin));
   origin.permit = admission_->open(*flow, *demand);
   const bool is_admitted = admission_->try_admit(origin.permit);
-  request.client = {flow->id, flow->user_hash, demand->work_us, !flow->is_sparse(now())};
+  // Another node cannot tell the release of a keyspace from a deletion, and would queue it.
+  if (!is_admitted || !request.is_release)
+    request.client = {flow->id, flow->user_hash, demand->work_us, !flow->is_sparse(now())};
   is_admitted ? ask(request, std::move(origin)) : await_admission(request, std::move(origin));
 }
 
