@@ -17,7 +17,7 @@ constexpr size_t kLockClient = 0, kFloodClient = 1;
 struct Flood {
   size_t callers = 0, value_bytes = 0;
   Duration timeout;
-  size_t clients = 1;  // from kFloodClient on
+  size_t first_client = kFloodClient, clients = 1;
   bool is_over = false;
   uint64_t done = 0, refused = 0, unknown = 0;
 
@@ -33,7 +33,7 @@ struct Flood {
 // Each caller writes one value after the other.
 void begin_flood(OwnClients& clients, const std::shared_ptr<Flood>& flood) {
   for (size_t caller = 0; caller < flood->callers; ++caller)
-    clients.start(kFloodClient + (caller % flood->clients),
+    clients.start(flood->first_client + (caller % flood->clients),
                   [flood, caller](Suspend s, Host&, client::Client& client) {
                     const std::string value(flood->value_bytes, 'v');
                     while (!flood->is_over) {
@@ -110,6 +110,31 @@ void a_pool_leaves_room_for_locks(Stage& s) {
                          beside.micros()));
   s.must("a lock takes at most 5 times as long", beside <= alone * 5);
   s.must("no write of the pool fails", flood->refused + flood->unknown == 0);
+}
+
+// The second client is too busy to be sparse, and its timeout is less than two latencies of the
+// large window.
+void writes_leave_room_for_short_timeouts(Stage& s) {
+  const size_t leader = s.settle();
+  OwnClients clients(s, {leader, leader});
+  const auto flood = std::make_shared<Flood>(
+      Flood{.callers = 2'000, .value_bytes = 1'000, .timeout = Duration::seconds(10)});
+  const auto hurried = std::make_shared<Flood>(Flood{
+      .callers = 32, .value_bytes = 100, .timeout = Duration::millis(150), .first_client = 0});
+  begin_flood(clients, flood);
+  s.run(Duration::seconds(2));
+  begin_flood(clients, hurried);
+  s.run(Duration::millis(500));
+  const uint64_t flood_before = flood->done;
+  hurried->done = hurried->refused = hurried->unknown = 0;
+  s.run(Duration::seconds(2));
+  flood->is_over = hurried->is_over = true;
+  s.measured(fmt::format("with a short timeout {} done, {} refused, {} unknown, beside {} writes",
+                         hurried->done, hurried->refused, hurried->unknown,
+                         flood->done - flood_before));
+  s.must("the writes with a short timeout succeed",
+         hurried->done > 0 && hurried->refused + hurried->unknown == 0);
+  s.must("the flood goes on meanwhile", flood->done > flood_before);
 }
 
 void a_flooding_client_keeps_its_lock(Stage& s) {
@@ -241,6 +266,8 @@ constexpr std::array kSharingScenarios{
              writes_leave_room_for_locks<2'000, 1'000>},
     Scenario{"share-pool", "a lock stays quick beside many connections with one write each",
              kPoolCluster, "", a_pool_leaves_room_for_locks},
+    Scenario{"share-short-timeout", "a busy client with a short timeout is served beside a flood",
+             kSlowDiskCluster, "", writes_leave_room_for_short_timeouts},
     Scenario{"share-own-flood", "renewals overtake the backlog of their own connection",
              kSharedCluster, "", a_flooding_client_keeps_its_lock},
     Scenario{"share-overload", "three times the peak rate leaves no outcome unknown",

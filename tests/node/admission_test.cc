@@ -287,6 +287,32 @@ TEST(Demand, RenewalsAndReleasesOfATransactionsLocksAreUrgent) {
   EXPECT_EQ(type_of(false, true), Type::kRenewal);
 }
 
+TEST_F(AdmissionTest, TheReleasesOfAKeyspacePassTheQueueUpToTheirBound) {
+  Request request;
+  request.command.kind = partition::kind_of(partition::RequestKind::KeyspaceWrite);
+  EXPECT_EQ(demand_of(request, 1).value_or(Demand()).type, Type::kWrite);
+  request.is_release = true;
+  const Demand release = demand_of(request, 1).value_or(Demand());
+  send_many(connect(), kLargeWrite, 3);
+  const size_t before = running_.size();
+  send_many(connect(), release, 1'000);
+  EXPECT_EQ(running_.size() - before, 256);
+}
+
+TEST_F(AdmissionTest, AConnectionWithShortTimeoutsGetsTheSmallWindow) {
+  const auto shrinks = [this](Flow& flow, Duration timeout) {
+    host_.advance(RecentFlag::kLasts);
+    const Time now = host_.host().clock->now();
+    admission_.note_deadline(flow, {now, timeout});
+    return admission_.sparse_clients().is_active(now);
+  };
+  Flow &hurried = connect(), &patient = connect();
+  EXPECT_TRUE(shrinks(hurried, Duration::millis(1)));
+  EXPECT_TRUE(shrinks(hurried, Duration::millis(1)));
+  EXPECT_FALSE(shrinks(patient, Duration::seconds(1)));
+  EXPECT_FALSE(shrinks(patient, Duration::millis(1)));  // it has waited in its client
+}
+
 TEST_F(AdmissionTest, StepsAndRetriesGoAheadOfTheirConnectionsNewRequests) {
   Flow& client = connect();
   send(client, kLargeWrite);

@@ -9,7 +9,9 @@
 //   ADM3 a user's rate applies once, on the loop of the connection;
 //   ADM4 a flow that is a bulk load on the loop of its connection is one at every leader too;
 //   ADM5 a forwarded request keeps only a quarter of its share in this window. So the backlog of a
-//        follower reaches the fair queue of the leader, and the link between them is still bounded.
+//        follower reaches the fair queue of the leader, and the link between them is still bounded;
+//   ADM6 a connection whose timeouts are too short for the large window gets the small one, as a
+//        sparse client does. Otherwise all its writes would be refused beside a bulk load.
 #pragma once
 
 #include <array>
@@ -40,6 +42,13 @@ class Admission {
   // Asks the other nodes for their sparse clients, while this loop has a bulk load. May be empty.
   std::function<void()> poll_members;
 
+  // Call it for each request of a client of this loop (ADM6).
+  void note_deadline(Flow& flow, const Deadline& deadline) {
+    if (flow.has_time_for_bulk) return;
+    const Time now = host_.clock->now();
+    flow.has_time_for_bulk = deadline.left(now) >= window_.timeout_for_bulk();
+    if (!flow.has_time_for_bulk) sparse_clients().here.set(now);
+  }
   // For a client of this loop. Adds the expected work of the response to `demand`.
   Permit open(Flow& flow, Demand& demand);
   // For a request that another node or loop has admitted.

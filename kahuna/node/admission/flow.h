@@ -51,6 +51,9 @@ struct Flow final : ClientConnection {
   // Some of these requests may have ended. `steps` come first.
   LazyDeque<Queued> steps, queue;
   bool is_scheduled = false;  // it is in the fair queue, or waits for its user's rate
+  // One of its requests had a timeout that suits the large window. Later ones may have less time
+  // only because they have waited in the client.
+  bool has_time_for_bulk = false;
   WorkInFlight in_flight;
   uint32_t open = 0;      // requests that are queued or in flight
   uint32_t urgent = 0;    // those that have passed the queue as urgent

@@ -32,7 +32,9 @@ void Window::forget_old_work(Time now) {
   if (passed > Duration()) ended_us_ *= ratio(memory, memory + passed);
   // The queues drain once when a sparse client appears. So count_write() sees an idle cluster.
   const bool was_beside_sparse = std::exchange(is_beside_sparse_, sparse_clients->is_active(now));
-  if (is_beside_sparse_ && !was_beside_sparse) ended_us_ = 0;
+  if (!is_beside_sparse_ || was_beside_sparse) return;
+  ended_us_ = 0;
+  drained_at_ = now;
 }
 
 uint64_t Window::size_us(Time now) {
@@ -48,7 +50,7 @@ uint64_t Window::size_us(Time now) {
 
 void Window::count_bulk(uint32_t work_us, Duration took, bool may_pause, Time now) {
   forget_old_work(now);
-  ended_us_ += work_us;
+  if (now - took >= drained_at_) ended_us_ += work_us;
   if (!is_beside_sparse_ || !may_pause) return;
   const uint64_t size = size_us(now);
   if (work_us <= size) return;

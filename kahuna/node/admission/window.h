@@ -82,6 +82,9 @@ class Window {
   // A request that begins now ends within this time, unless it waits for other clients.
   Duration time_to_end() const { return latency_ * kLatencies; }
 
+  // The shortest timeout with which a write can begin and end in the large window.
+  Duration timeout_for_bulk() const { return options_.delay * (kLatencies - 1); }
+
   // The measurements, each of a request that has succeeded after `took`.
   // `may_pause`: this loop has done the work, and has a backlog.
   void count_bulk(uint32_t work_us, Duration took, bool may_pause, Time now);
@@ -112,6 +115,7 @@ class Window {
   Duration idle_latency_;  // smoothed, of a write in an idle cluster; 0: unknown
   double ended_us_ = 0;    // work that has ended within about target(options_.delay)
   Time ended_at_;          // the time of that sum
+  Time drained_at_;        // work that began earlier must not refill the queues
   bool is_beside_sparse_ = false;
 };
 

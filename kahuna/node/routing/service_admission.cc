@@ -41,6 +41,7 @@ void Service::ask(Request&& request, CountedPtr<Responder> responder, uint64_t i
   std::optional<Demand> demand =
       view_.is_open() ? demand_of(request, view_.map()->size()) : std::nullopt;
   if (!demand) return ask(request, std::move(origin));
+  admission_->note_deadline(*flow, request.deadline);
   origin.permit = admission_->open(*flow, *demand);
   const bool is_admitted = admission_->try_admit(origin.permit);
   // Another node cannot tell the release of a keyspace from a deletion, and would queue it.
