@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 
 #include "runtime/deadline.h"
 
@@ -137,11 +138,23 @@ bool meets_the_lock_of_a_session(const Failure& failure) {
           failure.says_any({"has locked", "type 102 Transaction aborted: another one"}));
 }
 
+// guarantees.md gives the form of such a version.
+bool names_an_unusable_version(const Failure& failure) {
+  constexpr std::string_view kBefore = "the version ";
+  const std::string_view text = failure.request.error.text;
+  const size_t at = text.find(kBefore);
+  if (at == std::string_view::npos || !failure.says(" is unusable")) return false;
+  const std::string_view number = text.substr(at + kBefore.size());
+  uint64_t version = 0;
+  std::from_chars(number.data(), number.data() + number.size(), version);
+  return version % 128 == 124;
+}
+
 struct Exemption {
   std::string_view limit;
   bool (*explains)(const Failure&);
 };
-// The first five are no failures of the cluster: the state of the data makes the request invalid.
+// The first six are no failures of the cluster: the state of the data makes the request invalid.
 constexpr std::array kExemptions{
     Exemption{"ended lease",
               [](const Failure& f) {
@@ -151,6 +164,7 @@ constexpr std::array kExemptions{
     Exemption{"no string",
               [](const Failure& f) { return f.is(Api::kHttp) && f.says("' is a collection"); }},
     Exemption{"leased source", [](const Failure& f) { return f.says("belongs to a lease"); }},
+    Exemption{"unusable version", names_an_unusable_version},
     Exemption{"quota",
               [](const Failure& f) {
                 return f.period.has_quotas && (f.says("quota") || f.is_unexplained_write_refusal());
