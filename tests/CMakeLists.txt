@@ -58,6 +58,7 @@ kahuna_script_test(harness harness/harness_test.py ${server})
 # The transaction protocol, in a random model.
 kahuna_command_test(txn_model COMMAND txn/model.py 1 100 LABELS txn SECONDS 20)
 set_tests_properties(txn_model PROPERTIES FAIL_REGULAR_EXPRESSION "[1-9][0-9]* violations")
+kahuna_command_test(lock_model COMMAND txn/lock_model.py 1 100 LABELS txn SECONDS 2)
 kahuna_command_test(keyspace_model COMMAND txn/keyspace_model.py LABELS txn SECONDS 20)
 
 # The README's commands. They are quick, so `./dev check` tries a real cluster after every change of the server.
