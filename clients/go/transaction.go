@@ -23,6 +23,8 @@ const (
 	chainedBytes = 8 << 10
 	// Locks do not help against a condition that never holds, so later retries pause.
 	immediateRetries = 8
+	// The leaders reserve the keys of a larger attempt for its retry.
+	smallKeys = 4096
 )
 
 // Transaction is one attempt. Its reads show one instant and its own writes. One goroutine uses it.
@@ -37,6 +39,7 @@ type Transaction struct {
 	hasEnded bool
 
 	reads  int
+	keys   int           // that it has read, at most
 	base   []byte        // a state without reads
 	extra  time.Duration // that its size adds to the timeout
 	queues bool          // the cluster has automatic locks
@@ -101,11 +104,12 @@ func (c *Client) Transact(ctx context.Context, body func(*Transaction) error, op
 	}
 	limit := &timeLimit{parent: ctx, usual: time.Now().Add(c.timeout)}
 	var retry *pb.Retry
+	var reserved []byte
 	var conflict error
 	for conflicts := 1; ; conflicts++ {
 		t := &Transaction{limit: limit, client: c, retry: retry, writes: map[string]*Step{}}
 		applied(&t.commit, options)
-		isConflict, err := t.run(body)
+		isConflict, err := t.run(body, reserved)
 		if conflict != nil && errors.Is(err, ErrUnavailable) && (limit.cause() != nil || ReasonOf(err) == ReasonQueueTimeout) {
 			return fmt.Errorf("%w: %w", conflict, err) // the time has ended in the queue
 		}
@@ -116,6 +120,9 @@ func (c *Client) Transact(ctx context.Context, body func(*Transaction) error, op
 		if len(t.commit.States) > 0 {
 			retry = &pb.Retry{States: t.commit.States, ReadOnly: len(t.writes) == 0}
 			retry.WrittenKeys = slices.Sorted(maps.Keys(t.writes))
+			if reserved = nil; t.keys+len(t.writes) > smallKeys {
+				reserved = t.base
+			}
 		}
 		if !t.queues && !t.hasExplicitLocks || len(t.writes) == 0 || conflicts > immediateRetries {
 			bounded, cancel := limit.context()
@@ -129,9 +136,16 @@ func (c *Client) Transact(ctx context.Context, body func(*Transaction) error, op
 }
 
 // run makes one attempt. It releases the locks on every way out, also after a panic.
-func (t *Transaction) run(body func(*Transaction) error) (isConflict bool, err error) {
+// `reserved` is a state of the aborted attempt, if that has a reservation.
+func (t *Transaction) run(body func(*Transaction) error, reserved []byte) (isConflict bool, err error) {
 	ended, end := context.WithCancel(t.limit.parent)
 	t.locks = heldLocks{client: t.client, parent: t.limit.parent, ended: ended, usual: time.Second + 2*t.limit.body}
+	if reserved != nil { // the body may take long before its first read
+		ctx, cancel := t.limit.context()
+		deadline, _ := ctx.Deadline()
+		cancel()
+		t.locks.update([][]byte{reserved}, &pb.ReadResponse{State: reserved, HoldsLocks: true, Renews: true}, deadline)
+	}
 	t.client.resources.add()
 	released := make(chan struct{})
 	release := func() {
@@ -280,8 +294,12 @@ func (t *Transaction) read(request *pb.ReadRequest) ([]*pb.Entry, error) {
 		}
 		return nil, err
 	}
+	if t.reads == 0 {
+		t.locks.forget()
+	}
 	t.commit.States = append(kept, reply.State)
 	t.reads++
+	t.keys += max(len(request.Keys), len(reply.Entries))
 	t.base = reply.BaseState
 	t.extra += timeFor(len(reply.Entries), proto.Size(reply))
 	t.queues = t.queues || reply.Queues

@@ -94,6 +94,12 @@ func (h *heldLocks) update(states [][]byte, reply *pb.ReadResponse, until time.T
 	h.current.Store(&next)
 }
 
+// forget drops the state of an aborted attempt. A node refuses it together with newer ones.
+func (h *heldLocks) forget() {
+	clear(h.renewed)
+	h.current.Store(nil)
+}
+
 // renew ignores failures, since the commit validates all reads.
 func (h *heldLocks) renew() {
 	ticker := time.NewTicker(renewInterval)

@@ -58,6 +58,42 @@ func TestASlowBodyCommitsBesideAWriter(t *testing.T) {
 	}
 }
 
+func TestALargeSlowBodyCommitsAtItsSecondRun(t *testing.T) {
+	t.Parallel()
+	db := connect(t, kahuna.Config{Timeout: time.Minute})
+	other := connect(t, kahuna.Config{Timeout: time.Minute})
+	runsOf := func(bucket string) (runs int) {
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		go func() {
+			for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+				_, _ = other.Add(ctx, bucket+"/0", 1)
+			}
+		}()
+		_ = db.Transact(ctx, func(txn *kahuna.Transaction) error {
+			if runs++; runs > 2 {
+				return errors.New("too many runs")
+			}
+			// Each pause of the retry is longer than its reservation lasts without a renewal.
+			pause := time.Duration(runs*runs) * 500 * time.Millisecond
+			time.Sleep(pause)
+			add(txn, bucket+"/0", 100)
+			time.Sleep(pause)
+			for i := 1; i < 4200; i++ {
+				txn.Put(fmt.Sprint(bucket, "/", i), nil)
+			}
+			return nil
+		})
+		return runs
+	}
+	for try := range 3 { // a busy machine may delay the renewals
+		if runsOf(fmt.Sprint("large-slow", try)) == 2 {
+			return
+		}
+	}
+	t.Error("it has not committed at its second run")
+}
+
 func TestAFailureCountsOnlyIfTheReadsHaveHeldTogether(t *testing.T) {
 	db, errMixed, errReal := connect(t, kahuna.Config{Timeout: time.Minute}), errors.New("mixed"), errors.New("real")
 	for name, fail := range map[string]func() error{"error": func() error { return errMixed }, "panic": func() error { panic(errMixed) }} {

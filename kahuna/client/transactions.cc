@@ -102,7 +102,7 @@ class Attempts : public std::enable_shared_from_this<Attempts> {
       if (alive.expired() || retries_.left() <= Duration()) return;
       // Explicit locks stay, at their own pace.
       if (period == kClaimRenewal && may_block_itself()) return renew_every(kLockRenewal);
-      attempt_->renew_claims();
+      period == kClaimRenewal ? attempt_->renew_claims() : attempt_->renew_explicit_locks();
       renew_every(period);
     });
   }

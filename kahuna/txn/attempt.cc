@@ -97,6 +97,10 @@ void Attempt::renew_claims() {
   state_->renew();
 }
 
+void Attempt::renew_explicit_locks() {
+  state_->claims.renew(state_->age(), state_->locks.ranges());
+}
+
 // --- writing ---
 
 void Attempt::put(std::string_view key, std::string_view value, std::optional<Duration> ttl) {

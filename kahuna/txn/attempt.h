@@ -119,8 +119,10 @@ class Attempt {
   // transactions. After an error it holds none. It may still run then, unless is_overtaken().
   using ContendedKeys = std::vector<std::string>;
   void claim(Callback<void(Result<ContendedKeys>)> done);
-  // Keeps its explicit locks, and the claims of a transaction that has written, through a long attempt.
+  // Keeps its explicit locks, its reservation, and the claims of a transaction that has written,
+  // through a long attempt.
   void renew_claims();
+  void renew_explicit_locks();
 
   // The stored state of a key, ignoring this attempt's writes.
   struct Seen {

@@ -122,6 +122,7 @@ void Attempt::State::renew() const {
   if (claims.has_claimed() && !earlier_.has_no_writes)
     held.insert(claims.all().begin(), claims.all().end());
   claims.renew(age_, held);
+  if (earlier_.is_reserved) claims.renew_reservation(age_);
 }
 
 void Attempt::State::release_claims() {

@@ -162,9 +162,14 @@ void AttemptClaims::release(Timestamp age) {
   for (auto& [range, claim] : claims_) claim.held = false;
 }
 
-void AttemptClaims::end_reservation(Timestamp age) const {
+// A request without claims is about the reservation.
+void AttemptClaims::send_to_reservation(Verb verb, Timestamp age) const {
   std::string body = make_body([&](auto& builder) {
-    return CreateClaims(builder, age.value(), 0, false, /*releases=*/true);
+    ClaimsBuilder claims(builder);
+    claims.add_age(age.value());
+    claims.add_releases(verb == Verb::kRelease);
+    claims.add_renews(verb == Verb::kRenew);
+    return claims.Finish();
   });
   send_and_forget(
       sender_,

@@ -67,11 +67,13 @@ class AttemptClaims {
   // `locks` may be explicit ones too.
   void renew(Timestamp age, const ClaimSet& locks) const;
   void release(Timestamp age);
-  void end_reservation(Timestamp age) const;
+  void renew_reservation(Timestamp age) const { send_to_reservation(Verb::kRenew, age); }
+  void end_reservation(Timestamp age) const { send_to_reservation(Verb::kRelease, age); }
 
  private:
   enum class Verb : uint8_t { kClaim, kClaimToRead, kRenew, kRelease };
   Request make(Verb verb, Timestamp age, const ClaimSet& claims) const;
+  void send_to_reservation(Verb verb, Timestamp age) const;
 
   RequestSender& sender_;
   const TransactionOptions& options_;

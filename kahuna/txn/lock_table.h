@@ -86,6 +86,7 @@ class LockTable {
   std::vector<Hold> take_holds() { return std::exchange(holds_, {}); }
 
   void hold_wide(const LockOwner& owner, WideLock lock);
+  void renew_wide(const LockOwner& owner, Time now) { wide_.renew(owner, now); }
   // The owner's wide lock ends at `until`, or earlier.
   void end_wide(const LockOwner& owner, Time until, Time now);
 

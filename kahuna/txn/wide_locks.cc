@@ -68,6 +68,13 @@ void WideLocks::shorten(const LockOwner& owner, Time until) {
     found->second.until = std::min(found->second.until, until);
 }
 
+void WideLocks::renew(const LockOwner& owner, Time now) {
+  const auto found = locks_.find(owner);
+  if (found == locks_.end()) return;
+  WideLock& lock = found->second;
+  lock.until = std::max(lock.until, std::min(now + lock.lasts, lock.renewed_until_max));
+}
+
 bool WideLocks::expire(Time now) {
   return std::erase_if(locks_, [now](const auto& each) { return each.second.until <= now; }) > 0;
 }

@@ -31,6 +31,9 @@ struct WideLock {
   Timestamp age;  // of a reservation
   PositionSet positions;
   Time until;
+  // Of a reservation. Each renewal makes it last that long again, but not beyond `renewed_until_max`.
+  Duration lasts = {};
+  Time renewed_until_max = {};
 };
 
 class WideLocks {
@@ -47,6 +50,7 @@ class WideLocks {
   void hold(const LockOwner& owner, WideLock lock);
   // The owner's lock ends at `until`, or earlier.
   void shorten(const LockOwner& owner, Time until);
+  void renew(const LockOwner& owner, Time now);
   // Returns whether a lock has ended.
   bool expire(Time now);
   void on_write_waits(Time now) {

@@ -126,6 +126,47 @@ void write_beside_pieces(Stage& s) {
   s.prove("a writer has waited", s.probe("write_waits_for_a_reservation") > 0);
 }
 
+// The body lasts twice as long as a reservation without renewals.
+void write_beside_a_slow_body(Stage& s) {
+  for (uint64_t group = 0; group <= kLargeGroups; ++group) s.settle(group);
+  OwnClients clients(s, {0, 1});
+  const std::string hot = large_key(s.random().below(kLargeKeys));
+  const bool writes = s.random().chance(1, 2);
+  std::vector<std::string> names;
+  names.reserve(kLargeKeys);
+  for (size_t i = 0; i < kLargeKeys; ++i) names.push_back(large_key(i));
+  size_t attempts = 0;
+  OwnClients::Outcome large;
+  const auto writer = clients.start(
+      1, [&](Suspend fiber, Host& host, client::Client& client) -> Result<std::string> {
+        while (!large || !*large) {
+          RETURN_IF_ERROR(await<Result<client::WriteReply>>(fiber, [&](auto done) {
+            client.set(hot, "w", {.timeout = Duration::seconds(30)}, std::move(done));
+          }));
+          fiber.sleep_until(host.clock->now() + Duration::millis(20));
+        }
+        return "";
+      });
+  s.run(Duration::millis(200));
+  large = clients.start(0, [&](Suspend fiber, Host& host, client::Client& client) {
+    const auto body = [&](Suspend its, client::Transaction& attempt) -> Result<> {
+      ++attempts;
+      RETURN_IF_ERROR(attempt.look_all(its, {names.begin(), names.end()}));
+      its.sleep_until(host.clock->now() + Duration::seconds(5));
+      for (size_t i = 0; writes && i < kLargeKeys; ++i) attempt.put(names[i], "v");
+      return {};
+    };
+    const auto committed =
+        client::run(fiber, host, client, {.timeout = Duration::seconds(60)}, body);
+    return committed ? Result<std::string>() : fail(committed.error());
+  });
+  s.happens([&] { return large->has_value() || attempts > 2; }, Duration::seconds(30));
+  s.must("the transaction commits at its second attempt",
+         attempts <= 2 && large->has_value() && clients.succeeds(large));
+  s.prove("its first attempt has failed", attempts > 1);
+  s.must("the writer goes on afterwards", clients.succeeds(writer, Duration::seconds(1)));
+}
+
 void read_beside_slow_pieces(Stage& s) {
   s.settle();
   s.set_latency(Duration::millis(1), 0);
@@ -218,6 +259,8 @@ constexpr std::array kLargeScenarios{
              crash_beside_pieces},
     Scenario{"txn-large-hot-key", "a large transaction shares a key with many small ones",
              kLargeSpec, "", write_beside_pieces},
+    Scenario{"txn-large-slow-body", "a large transaction with a slow body commits beside a writer",
+             kLargeSpec, "", write_beside_a_slow_body},
     Scenario{"txn-large-expiring", "a transaction commits over keys that expire one by one",
              kLargeSpec, "", commit_beside_expiries},
     Scenario{"txn-large-slow", "a reader waits for a transaction that prepares for seconds",

@@ -92,6 +92,24 @@ def test_a_slow_body_commits_at_its_second_run_or_with_locks_at_its_first(sim: S
             sim.crash(writer)
 
 
+@calm
+def test_a_large_slow_body_commits_at_its_second_run(sim: Simulation) -> None:
+    def migrate(db: kahuna.Client) -> int:
+        def body(txn: kahuna.Transaction) -> None:
+            runs.append(txn.get("stock"))
+            time.sleep(3)
+            for number in range(4200):
+                txn.put(f"copies/{number}", "")
+
+        runs: list[object] = []
+        db.transaction(body, timeout=20)
+        return len(runs)
+
+    writer, process = sim.spawn(restock, daemon=True), sim.spawn(migrate)
+    sim.run(10)
+    assert (process.result, writer.error) == (2, None)
+
+
 @alone
 def test_only_a_slow_writer_renews_and_only_until_its_timeout(sim: Simulation) -> None:
     def claims_of(seconds: float, timeout: float) -> list[Claims]:

@@ -106,6 +106,29 @@ TEST(AutomaticLocks, YoungerReservationsDoNotStarveAPlainWrite) {
   EXPECT_EQ(after_release(table, {}), Ages{2});
 }
 
+TEST(AutomaticLocks, ARenewedReservationLastsItsTimeAgainUpToItsLimit) {
+  const auto after = [](int64_t millis) { return kStart + Duration::millis(millis); };
+  const LockOwner owner = automatic_owner(Timestamp(1));
+  LockTable table;
+  const auto stands_at = [&](int64_t millis) {
+    table.expire(after(millis));
+    return table.covers("a");
+  };
+  WideLock lock{.age = Timestamp(1),
+                .until = after(1'000),
+                .lasts = Duration::seconds(1),
+                .renewed_until_max = after(2'500)};
+  lock.positions.add("a", {});
+  table.hold_wide(owner, lock);
+  table.renew_wide(owner, after(900));
+  EXPECT_TRUE(stands_at(1'899));
+  table.renew_wide(owner, after(1'899));
+  EXPECT_TRUE(stands_at(2'499));
+  EXPECT_FALSE(stands_at(2'500));
+  table.renew_wide(owner, after(2'500));
+  EXPECT_FALSE(stands_at(2'500));
+}
+
 TEST(AutomaticLocks, FreeKeyIsKeptForAnOlderWaiter) {
   LockTable table;
   enter(table, request_for(kRead, 1, "a"));

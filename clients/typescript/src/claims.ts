@@ -109,7 +109,7 @@ export class Claims {
     if (this.deadline.leftMs <= 0) throw this.deadline.error();
   }
 
-  /** Renews explicit locks too. False: no later renewal can succeed. */
+  /** Renews explicit locks too, or without locks the reservation. False: no later one can. */
   renew(locks: LockedSpan[]): Promise<boolean> {
     const claims = locks.map((lock) => ({ ...lock, held: false }));
     const how = { timeoutMs: REQUEST_MS_MIN, signal: undefined };

@@ -197,7 +197,9 @@ export class Transaction {
     const renewsClaims = this.#start.hasClaimed && this.#claims.areLong;
     let result: T;
     try {
-      const running = renewsClaims ? this.#renewal.withClaims(start) : start();
+      let running: Promise<T>;
+      if (renewsClaims) running = this.#renewal.withClaims(start);
+      else running = this.#start.isReserved ? this.#renewal.withReservation(start) : start();
       result = await untilAborted(running, signal).finally(() => this.#end());
     } catch (error) {
       throwIfAborted(signal);

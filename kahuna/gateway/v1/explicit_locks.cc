@@ -157,7 +157,9 @@ void renew_locks(Call& call, const TransactionState& state) {
   txn::ReadSet held{.claims = state.locks, .has_claimed = true};
   if (state.reads.has_claimed)
     held.claims.insert(state.reads.claims.begin(), state.reads.claims.end());
-  txn::Attempt attempt(call.client, {}, state.age);
+  // Before its first read, a retry has only a state of the aborted attempt, without locks.
+  txn::Attempt attempt(call.client, {}, state.age,
+                       {.is_reserved = state.is_reserved || held.claims.empty()});
   attempt.adopt(held);
   attempt.renew_claims();
 }

@@ -204,7 +204,8 @@ Outcome read_in_transaction(Call& call) {
   state.may_hold_locks |= holds_claims();
   // A commit may get thousands of these states, and each would repeat all claims.
   if (!queues && !in.bytes("state").empty()) state.reads.claims.clear();
-  const bool renews = !state.locks.empty() || (state.reads.has_claimed && holds_claims());
+  const bool renews = !state.locks.empty() || (state.reads.has_claimed && holds_claims()) ||
+                      (state.is_reserved && in.has("retry"));
   call.out.text("state", encode(state))
       .flag("queues", queues)
       .flag("holds_locks", state.may_hold_locks || state.is_reserved || state.has_explicit_locks())

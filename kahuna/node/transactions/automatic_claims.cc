@@ -93,6 +93,9 @@ class AutomaticLocks::Claiming {
       }
     }
     for (auto& [start, part] : parts) parts_.push_back(std::move(part));
+    // The client of a reservation does not know its partitions.
+    if (claims.renews() && !claims.claims())
+      for (const partition::Descriptor& each : map) parts_.push_back({.partition = each.id});
   }
 
   Timestamp age() const { return age_; }
@@ -138,7 +141,7 @@ class AutomaticLocks::Claiming {
   enum class How : uint8_t { kWait, kTry, kRenew, kLost, kShorten, kRelease, kEnd };
   struct Part {
     PartitionId partition;
-    std::vector<txn::LockRange> ranges;
+    std::vector<txn::LockRange> ranges = {};
     bool is_held = false;
   };
 

@@ -20,10 +20,13 @@ Response reserve(TxnLocks& locks, const Request& request, Time now) {
     locks.end_wide(request.partition, txn::automatic_owner(age));
     return {.answer = Answer::kFound};
   }
+  const Duration lasts = Duration::millis(wanted.lasts_ms());
   txn::WideLock lock{.kind = txn::LockKind::kReservation,
                      .age = age,
                      .positions = {{wanted.hashes()->begin(), wanted.hashes()->end()}},
-                     .until = now + Duration::millis(wanted.lasts_ms())};
+                     .until = now + lasts,
+                     .lasts = lasts,
+                     .renewed_until_max = now + txn::LockTable::kRenewedMax};
   for (const txn::Read* range : all(wanted.ranges()))
     lock.positions.ranges.emplace_back(view_of(range->from()), view_of(range->to()));
   locks.hold_wide(request.partition, txn::automatic_owner(age), std::move(lock));

@@ -1,5 +1,6 @@
 // The requests for wide locks (txn/wide_locks.h). A reservation keeps younger writers from the keys
-// of a large transaction, from a conflict to the next attempt. It expires unless its coordinator renews it.
+// of a large transaction, from a conflict to the next attempt. It expires unless its coordinator
+// renews it during a commit, or its client during the body.
 #pragma once
 
 #include "kahuna/node/clock/snapshot_barrier.h"

@@ -159,6 +159,7 @@ void TxnLocks::release(PartitionId partition, const txn::LockOwner& owner,
 void TxnLocks::renew(PartitionId partition, Timestamp age,
                      const std::vector<txn::LockRange>& ranges) {
   update(partition, [&](txn::LockTable& its) {
+    if (ranges.empty()) return its.renew_wide(txn::automatic_owner(age), now());
     for (const txn::LockRange& range : ranges) its.renew(age, range, now());
     for (const auto& [range, kind] : its.locks_of(txn::automatic_owner(age))) {
       reads_.pause(range.from, now() + txn::kShortLock);

@@ -69,6 +69,7 @@ class TxnLocks {
   // Releases one lock, named as it was requested.
   void release(PartitionId partition, const txn::LockOwner& owner, const txn::LockRange& range);
   // The client of a slow transaction lives. Reads that wait for its keys go on without a lock.
+  // Without ranges it renews the reservation of that age.
   void renew(PartitionId partition, Timestamp age, const std::vector<txn::LockRange>& ranges);
   // The locks of the request end after `terms.lasts` at the latest.
   void shorten(PartitionId partition, const txn::LockRequest& request);

@@ -74,6 +74,25 @@ test('a slow body commits at its second run, or with locks at its first', () =>
     }
   }));
 
+test('a large slow body commits at its second run', () =>
+  alone(async (sim) => {
+    const db = await connect(sim);
+    let [runs, isOver] = [0, false];
+    const restock = async () => {
+      while (!isOver) await db.add('stock').then(() => sleep(300));
+    };
+    const writer = restock();
+    const body = async (txn) => {
+      await txn.get('stock');
+      await sleep(3000);
+      for (let number = 0; number < 4200; number++) txn.put(`copies/${number}`, '');
+      runs++;
+    };
+    await db.transaction(body, { timeoutMs: 20_000 }).finally(() => (isOver = true));
+    await writer;
+    same(runs, 2);
+  }));
+
 test('only a slow writer renews, and only until its timeout', () =>
   alone(async (sim) => {
     const db = await connect(sim);

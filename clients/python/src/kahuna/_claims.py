@@ -91,7 +91,7 @@ class Claims:
         return response
 
     async def renew(self, locks: Mapping[Range, bool]) -> bool:
-        """Renews explicit locks too. False: no later renewal can succeed."""
+        """Renews explicit locks too, or without locks the reservation. False: no later one can."""
         claims = (Claim(*each, mode) for each, mode in locks.items())
         request = self._request(_schema.Claims(renews=True), claims)
         try:

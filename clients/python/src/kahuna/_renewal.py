@@ -2,7 +2,8 @@
 
 1. The first renewal follows the first lock after RENEWAL_S, so a quick body sends none.
 2. One renewal is in flight at a time, and none begins after the transaction's timeout.
-3. Claims are left out while a write of the body may be waiting for them (_outside_writes.py).
+3. Claims and the reservation are left out while a write of the body may be waiting for them
+   (_outside_writes.py).
 """
 
 import sys
@@ -24,11 +25,15 @@ class Renewal:
         self._claimed: list[tuple[Range, bool]] = []  # True: exclusive
         self._explicit: list[tuple[Range, bool]] = []
         self._stopped: Signal | None = None
-        self._has_ended = False
+        self._has_ended = self._has_reservation = False
 
     def add_claims(self, claims: Mapping[Range, bool]) -> None:
         self._claimed, self.outside_writes = list(claims.items()), []
         self._start()
+
+    def add_reservation(self) -> None:
+        self._has_reservation = True
+        self.add_claims({})
 
     def add_lock(self, span: Range, exclusive: bool) -> None:
         self._explicit.append((span, exclusive))
@@ -55,7 +60,10 @@ class Renewal:
                 return
             due = runtime.now() + RENEWAL_S
             oldest = min((self.outside_writes or []).copy(), default=runtime.now())
-            locks = self._explicit + (self._claimed if runtime.now() - oldest < RENEWAL_S else [])
+            is_blocked = runtime.now() - oldest >= RENEWAL_S
+            if self._has_reservation and not is_blocked and not await self._claims.renew({}):
+                return
+            locks = self._explicit + ([] if is_blocked else self._claimed)
             if not locks:
                 continue
             # More locks than one request takes are renewed in turns.

@@ -131,6 +131,8 @@ class Transaction:
         self._renewal = Renewal(dispatcher, deadline, claims)
         if restart.has_claimed and claims.are_long:
             self._renewal.add_claims(claims.wanted)
+        elif restart.is_reserved:
+            self._renewal.add_reservation()
 
     async def get(self, key: str) -> Entry | None:
         """Returns None if there is no such key."""
