@@ -28,6 +28,7 @@ from collections.abc import Callable, Generator
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from functools import partial
+from typing import TypeVar
 
 LAST_CLAIM_DEPTH = 1000
 
@@ -68,8 +69,9 @@ class Event:
 
 
 # A process yields a time to sleep, or an event to wait for.
-type Steps[T] = Generator[float | Event, None, T]
-type Process = Steps[None]
+T = TypeVar("T")
+Steps = Generator[float | Event, None, T]
+Process = Steps[None]
 
 
 @dataclass(eq=False)
