@@ -798,7 +798,11 @@ class ClientTest(unittest.TestCase):
             ThreadPoolExecutor(1) as threads,
             mock.patch("kahuna._dispatcher.ATTEMPT_S", 0.5),
         ):
-            error = db.transaction(hold)
+            # A new leader ends the lock. The balancer moves leaders back to a node that a test has frozen.
+            for _ in range(3):
+                db.delete("copies")
+                if error := db.transaction(hold):
+                    break
         assert isinstance(error, kahuna.Unavailable), error
         self.assertEqual(error.reason, "queue-timeout")
         self.assertIsNone(db.get("copies"))

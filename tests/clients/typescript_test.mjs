@@ -611,16 +611,21 @@ await test('an idle client takes a new watermark for its write', async (t) => {
 
 await test('a write is not done if all its copies time out in a queue', async (t) => {
   const { mock } = t.mock.method(Connection.prototype, 'call');
-  const locked = Promise.withResolvers();
-  const put = locked.promise
-    .then(() => connect({ timeoutMs: 5000 }).put('copies', 'v'))
-    .catch((error) => error);
-  await db.transaction(async (txn) => {
-    locked.resolve(await txn.lock('copies'));
-    await put;
-  });
-  ok((await put) instanceof kahuna.Unavailable, await put);
-  same((await put).reason, 'queue-timeout');
+  let failure;
+  // A new leader ends the lock. The balancer moves leaders back to a node that a test has frozen.
+  for (let tries = 0; tries < 3 && !failure; tries++) {
+    await db.delete('copies');
+    const locked = Promise.withResolvers();
+    const put = locked.promise
+      .then(() => connect({ timeoutMs: 5000 }).put('copies', 'v'))
+      .catch((error) => (failure = error));
+    await db.transaction(async (txn) => {
+      locked.resolve(await txn.lock('copies'));
+      await put;
+    });
+  }
+  ok(failure instanceof kahuna.Unavailable, failure);
+  same(failure.reason, 'queue-timeout');
   ok(
     mock.calls.some(({ arguments: [request] }) => request.again),
     'a second copy was sent',
