@@ -70,7 +70,7 @@ func TestALargeSlowBodyCommitsAtItsSecondRun(t *testing.T) {
 				_, _ = other.Add(ctx, bucket+"/0", 1)
 			}
 		}()
-		_ = db.Transact(ctx, func(txn *kahuna.Transaction) error {
+		err := db.Transact(ctx, func(txn *kahuna.Transaction) error {
 			if runs++; runs > 2 {
 				return errors.New("too many runs")
 			}
@@ -84,6 +84,9 @@ func TestALargeSlowBodyCommitsAtItsSecondRun(t *testing.T) {
 			}
 			return nil
 		})
+		if runs <= 2 && err != nil {
+			t.Fatal(err)
+		}
 		return runs
 	}
 	for try := range 3 { // a busy machine may delay the renewals
