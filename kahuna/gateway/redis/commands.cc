@@ -323,6 +323,10 @@ Reply wrong_arity(std::string_view command) {
 Reply syntax_error() {
   return Reply::error("ERR syntax error");
 }
+Reply still_starting() {
+  return Reply::error("LOADING this node is still starting; try again in a moment");
+}
+
 Reply not_an_integer() {
   return Reply::error("ERR value is not an integer or out of range");
 }

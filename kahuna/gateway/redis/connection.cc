@@ -315,7 +315,7 @@ bool Connection::refuses_while_starting(Entry& entry) {
                                        command.control == Control::kSubscribe ||
                                        (command.run_in_scope && !command.serves_at_start);
   if (!uses_keys) return false;
-  entry.reply(Reply::error("LOADING this node is still starting; try again in a moment"));
+  entry.reply(still_starting());
   return true;
 }
 

@@ -205,12 +205,16 @@ Result<Reply> config_get(Args args, Scope& scope) {
       {"replica-read-only", "yes"},
       {"save", ""},
       {"timeout", "0"}};
-  if (is_wanted("maxmemory") || is_wanted("maxmemory-policy")) {
+  const bool shows_quota = is_wanted("maxmemory") || is_wanted("maxmemory-policy");
+  const bool shows_events = is_wanted("notify-keyspace-events");
+  if ((shows_quota || shows_events) && !context.cluster.service.view().is_open())
+    return still_starting();
+  if (shows_quota) {
     ASSIGN_OR_RETURN(const node::Quota quota, read_maxmemory(scope));
     settings.emplace_back("maxmemory", std::to_string(quota.bytes_max));
     settings.emplace_back("maxmemory-policy", node::policy_name(quota.policy));
   }
-  if (is_wanted("notify-keyspace-events") && context.cluster.service.view().is_open()) {
+  if (shows_events) {
     RETURN_IF_ERROR(context.event_setting.read(scope.s));
     settings.emplace_back("notify-keyspace-events", context.event_setting.text());
   }
@@ -258,6 +262,7 @@ Result<Reply> info(Args args, Scope& scope) {
   const Clock& clock = *context.cluster.host.clock;
   const bool is_open = context.cluster.service.view().is_open();
   InfoText out(args.subspan(1));
+  if (!is_open && out.names("keyspace")) return still_starting();
   if (is_open &&
       (out.shows("memory") || out.shows("stats") || out.shows("cpu") ||
        out.shows("commandstats", false)) &&

@@ -57,7 +57,6 @@ node::Quota quota_of_database(const node::Quotas& quotas, int database) {
 }
 
 Result<node::Quota> read_maxmemory(Scope& scope) {
-  if (!scope.context.cluster.service.view().is_open()) return node::Quota();
   ASSIGN_OR_RETURN(const node::Response found,
                    call_setting(scope, {.key = std::string(node::kQuotasSetting)}));
   ASSIGN_OR_RETURN(const node::Quotas quotas, node::decode_quotas(found.body));

@@ -137,6 +137,11 @@ void commands_before_the_founding(Stage& s) {
   const auto is_loading = [](const std::string& reply) { return reply.starts_with("-LOADING"); };
   s.must("the commands that use keys are refused with LOADING",
          std::ranges::count_if(early, is_loading) == 7 && early.back() == "PONG");
+  s.must("counts of keys and settings of the cluster are refused too",
+         std::ranges::count_if(client.call({"INFO keyspace", "CONFIG GET maxmemory",
+                                            "CONFIG GET notify-keyspace-events", "INFO server",
+                                            "CONFIG GET databases"}),
+                               is_loading) == 3);
   RedisConnection third(s, 0), subscriber(s, 0);
   s.must("SELECT is served", third.call({"SELECT 3"}) == RedisConnection::Replies{"OK"});
   s.must("no command runs behind a refused SUBSCRIBE",

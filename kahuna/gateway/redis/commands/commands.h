@@ -32,6 +32,7 @@ class Commands {
 Reply wrong_arity(std::string_view command);
 Reply syntax_error();
 Reply not_an_integer();
+Reply still_starting();
 // The reply to HELP, to an unknown subcommand, and to one of these forms with other arguments.
 Reply other_subcommand(Args args, std::initializer_list<std::string_view> forms);
 
