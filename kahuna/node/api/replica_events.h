@@ -113,6 +113,12 @@ struct EphemeralLoss {
   std::string text;
 };
 
+// What a leader leaves for its successor (replica/hand_over_notes.h).
+struct HandOverNote {
+  std::string subject;
+  std::string body;  // not empty
+};
+
 using ReplicaEvent =
     std::variant<LeaderChanged, MetaServing, MetaApplied, MapRecordWritten, LeaseExpired,
                  LockExpired, AbandonedTransaction, CollectionWritten, RangeChanged, SplitSaved,

@@ -65,15 +65,18 @@ Shard::Links LoopAssembly::links(Forwarder& peers, const Arrivals& arrivals) {
           .time = &timestamps,
           .barrier = service.links().barrier,
           .events = &world.events,
-          .describe = [this, &arrivals](LoopStatus& status) {
-            const Meter& meter = service.meter();
-            status.in_flight = service.in_flight();
-            status.sessions = arrivals.size();
-            status.operations.assign(meter.operations().begin(), meter.operations().end());
-            status.writes_sent = meter.writes_sent();
-            status.contention = service.activity().contention;
-            status.admission = service.admission().figures();
-          }};
+          .describe =
+              [this, &arrivals](LoopStatus& status) {
+                const Meter& meter = service.meter();
+                status.in_flight = service.in_flight();
+                status.sessions = arrivals.size();
+                status.operations.assign(meter.operations().begin(), meter.operations().end());
+                status.writes_sent = meter.writes_sent();
+                status.contention = service.activity().contention;
+                status.admission = service.admission().figures();
+              },
+          .notes_for_successor = std::bind_front(&LockQueues::places_in, &lock_queues_),
+          .on_note_of_predecessor = std::bind_front(&LockQueues::adopt_places, &lock_queues_)};
 }
 
 void LoopAssembly::subscribe() {

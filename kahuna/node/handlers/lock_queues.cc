@@ -133,7 +133,6 @@ void LockQueues::add(Request&& request, CountedPtr<Responder> responder, Done do
   const std::string lock = id_of(request.command.key, request.ephemeral);
   if (!responder->is_there()) return done(connection_closed());
   Queue& queue = queues_[lock];
-  queue.is_sent = false;
   auto waiter = std::make_unique<Waiter>();
   waiter->owner = partition::lock_owner(request.command.body);
   waiter->number = next_++;
@@ -172,7 +171,8 @@ void LockQueues::attempt(const std::string& lock, Queue& queue, Waiter& waiter) 
   const LockAttempt as = waiter.last ? LockAttempt::kOnly
                          : first     ? LockAttempt::kWaits
                                      : LockAttempt::kBehind;
-  if (as == LockAttempt::kBehind) return look(lock, queue, waiter);
+  // During a hand-over the log refuses the request, so no waiter gets a place that the next leader lacks.
+  if (as == LockAttempt::kBehind && !queue.is_logged) return look(lock, queue, waiter);
   propose(lock, queue, waiter, as);
 }
 
@@ -204,7 +204,10 @@ void LockQueues::propose(const std::string& lock, Queue& queue, Waiter& waiter, 
   request.deadline = {};  // the node's default
   request.command.body = partition::lock_attempt(waiter.request.command.body, as);
   service_.ask(std::move(request),
-               lifetime_.guard([this, lock, number = waiter.number](Response&& response) {
+               lifetime_.guard([this, lock, number = waiter.number,
+                                follows_places = queue.is_logged](Response&& response) {
+                 if (follows_places && response.ok() && queues_.contains(lock))
+                   queues_.at(lock).is_logged = false;
                  on_answer(lock, number, std::move(response));
                }));
 }
@@ -293,6 +296,7 @@ void LockQueues::on_unlock(const std::string& lock, const std::string& body) {
   const auto found = queues_.find(lock);
   if (found == queues_.end()) return;
   const std::string owner = partition::unlocking_owner(body);
+  std::erase_if(found->second.left, [&](const Left& left) { return left.owner == owner; });
   std::vector<uint64_t> idle;
   for (const auto& waiter : found->second.waiters) {
     if (owner.empty() || waiter->owner != owner) continue;
@@ -337,18 +341,17 @@ void LockQueues::refuse_idle(const std::string& lock, Queue& queue, const Error&
   for (auto& waiter : refused) waiter->done(Response{.error = error});
 }
 
+PartitionId LockQueues::partition_of(std::string_view lock) const {
+  const bool ephemeral = lock.starts_with(kEphemeralMark);
+  return service_.view().partition_of(lock.substr(ephemeral ? 1 : 0), ephemeral);
+}
+
 void LockQueues::leader_changed() {
   std::vector<std::string> lost;
-  for (const auto& [lock, queue] : queues_) {
-    const bool ephemeral = lock.starts_with(kEphemeralMark);
-    if (!service_.view().leads(service_.view().partition_of(
-            std::string_view(lock).substr(ephemeral ? 1 : 0), ephemeral)))
-      lost.push_back(lock);
-  }
+  for (const auto& [lock, queue] : queues_)
+    if (!service_.view().leads(partition_of(lock))) lost.push_back(lock);
   for (const std::string& lock : lost) {
     SOMETIMES(waiters_for_a_lock_lose_their_leader);
-    if (const auto found = queues_.find(lock); found != queues_.end())
-      send_places(lock, found->second);
     if (const auto found = queues_.find(lock); found != queues_.end())
       refuse_idle(lock, found->second,
                   {ErrorCode::kNotLeader, "the lock's partition has another leader now"});

@@ -3,7 +3,7 @@
 //
 //   LKQ1 an unlock and the next request enter the log together, so a lock changes hands in the time of one write;
 //   LKQ2 the partition remembers every response, so a later copy of the request gets no lock;
-//   LKQ3 a client that retries soon keeps its place. A former leader sends the places to the next one
+//   LKQ3 a client that retries soon keeps its place. A leader logs the places before it hands over
 //        (lock_queues_handover.cc), so only a leader's failure, a split or a merge resets them;
 //   LKQ4 a request whose connection has closed is not proposed again. Its withdrawal releases no hold, because
 //        the client may have retried over another connection;
@@ -20,6 +20,7 @@
 #include <string>
 #include <string_view>
 
+#include "kahuna/node/api/replica_events.h"
 #include "kahuna/node/api/withdrawal.h"
 #include "kahuna/node/routing/service.h"
 #include "kahuna/partition/format/lock.h"
@@ -52,6 +53,9 @@ class LockQueues {
   void freed(const std::string& lock);
   // Some partition has another leader.
   void leader_changed();
+  // LKQ3. One note for each lock of the partition that has places.
+  std::vector<HandOverNote> places_in(PartitionId partition);
+  void adopt_places(const HandOverNote& note);
   // From now on no request waits here.
   void close();
   // The number of owners that wait.
@@ -95,7 +99,7 @@ class LockQueues {
     std::deque<Left> left;                        // places that are kept
     std::map<std::string, uint32_t> owners;       // how many of `waiters` each has
     uint64_t freed = 0;
-    bool is_sent = false;  // to the next leader
+    bool is_logged = false;  // its places, and the log has taken none of its requests since
   };
   using Queues = std::map<std::string, Queue, std::less<>>;
 
@@ -114,9 +118,7 @@ class LockQueues {
   void offer(const std::string& lock);
   void answer(const std::string& lock, Queue& queue, size_t at, Response&& response);
   void serve_handovers();
-  void send_places(const std::string& lock, Queue& queue);
-  void send_until_accepted(Request request, Time began);
-  void adopt_places(const std::string& lock, const std::string& body);
+  PartitionId partition_of(std::string_view lock) const;
   void refuse_idle(const std::string& lock, Queue& queue, const Error& error);
   static Waiter* find(Queue& queue, uint64_t number);
   std::unique_ptr<Waiter> remove(Queue& queue, size_t at);

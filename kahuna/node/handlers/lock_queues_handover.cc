@@ -1,8 +1,9 @@
 // The places in a lock's queue pass from a former leader to the next one (LKQ3 of lock_queues.h).
 //
-// The waiters repeat their requests meanwhile, so each arrives before or after its place.
+// The places lie in the log (replica/hand_over_notes.h), so the next leader has them before any request arrives.
 #include <algorithm>
 #include <map>
+#include <ranges>
 #include <utility>
 #include <vector>
 
@@ -23,10 +24,11 @@ constexpr Duration kReturnTimeout = Duration::millis(500);
 
 }  // namespace
 
+// A node of 0.5.0 sends the places after its hand-over. Their waiters may be here already.
 void LockQueues::serve_handovers() {
   const auto serve = [this](Call&& call) {
     const partition::Command& command = call.request.command;
-    adopt_places(id_of(command.key, call.request.ephemeral), command.body);
+    adopt_places({id_of(command.key, call.request.ephemeral), command.body});
     call.done({.answer = Answer::kDone});
   };
   service_.handlers().add(
@@ -34,52 +36,38 @@ void LockQueues::serve_handovers() {
       {.permission = partition::Permission::kAdmin, .sender = Sender::kNode, .serve = serve});
 }
 
-void LockQueues::send_places(const std::string& lock, Queue& queue) {
-  if (std::exchange(queue.is_sent, true)) return;
+std::vector<HandOverNote> LockQueues::places_in(PartitionId partition) {
   struct Place {
     std::string_view owner;
     bool returns;
   };
-  std::map<uint64_t, Place> order;
-  for (const Left& left : queue.left)
-    if (left.until >= host_.clock->now())
-      order[left.place] = {left.owner, host_.clock->now() < left.returns_by};
-  // A request that is under way may get the lock.
-  for (const auto& waiter : queue.waiters)
-    order[waiter->place] = {waiter->owner,
-                            !waiter->last && !waiter->is_gone() && !waiter->under_way};
-
-  Request request;
-  request.command.kind = kPlacesRequest;
-  request.ephemeral = lock.starts_with(kEphemeralMark);
-  request.command.key = lock.substr(request.ephemeral ? 1 : 0);
-  request.command.body = make_body([&](auto& builder) {
-    std::vector<flatbuffers::Offset<locks::Place>> places;
-    for (auto next = order.begin(); next != order.end() && places.size() < kPlacesMax; ++next)
-      places.push_back(
-          locks::CreatePlace(builder, bytes_in(builder, next->second.owner), next->second.returns));
-    return locks::CreatePlaces(builder, builder.CreateVector(places));
-  });
-  request.timeout = kReturn;
-  request.own = true;
-  send_until_accepted(std::move(request), host_.clock->now());
+  const Time now = host_.clock->now();
+  std::vector<HandOverNote> notes;
+  for (auto& [lock, queue] : queues_) {
+    if (partition_of(lock) != partition) continue;
+    queue.is_logged = true;
+    std::map<uint64_t, Place> order;
+    for (const Left& left : queue.left)
+      if (left.until >= now) order[left.place] = {left.owner, now < left.returns_by};
+    // A request that is under way may still get the lock. Its unlock then ends its place.
+    for (const auto& waiter : queue.waiters)
+      order[waiter->place] = {waiter->owner, !waiter->last && !waiter->is_gone()};
+    if (order.empty()) continue;
+    notes.emplace_back(
+        lock, make_body([&](auto& builder) {
+          std::vector<flatbuffers::Offset<locks::Place>> places;
+          for (const Place& place : order | std::views::values | std::views::take(kPlacesMax))
+            places.push_back(
+                locks::CreatePlace(builder, bytes_in(builder, place.owner), place.returns));
+          return locks::CreatePlaces(builder, builder.CreateVector(places));
+        }));
+  }
+  return notes;
 }
 
-// The next leader may not be known yet. The pauses grow with the time since `began`.
-void LockQueues::send_until_accepted(Request request, Time began) {
-  auto on_response = [this, request, began](Response&& response) mutable {
-    const Time now = host_.clock->now();
-    if (response.ok() || now - began > kReturn) return;
-    host_.clock->call_at(now + Duration::millis(5) + (now - began) / 4,
-                         lifetime_.guard([this, request = std::move(request), began] {
-                           send_until_accepted(request, began);
-                         }));
-  };
-  service_.ask(std::move(request), lifetime_.guard(std::move(on_response)));
-}
-
-void LockQueues::adopt_places(const std::string& lock, const std::string& body) {
-  const auto sent = Body<locks::Places>::read(body);
+void LockQueues::adopt_places(const HandOverNote& note) {
+  const std::string& lock = note.subject;
+  const auto sent = Body<locks::Places>::read(note.body);
   if (!sent) return;
   const std::vector<const locks::Place*> places = all((*sent)->places());
   SOMETIMES(lock_queue_passes_to_the_next_leader);
@@ -89,7 +77,7 @@ void LockQueues::adopt_places(const std::string& lock, const std::string& body) 
     ranks.emplace(view_of(places[rank]->owner()), rank);
 
   Queue& queue = queues_[lock];
-  queue.is_sent = false;
+  queue.is_logged = false;
   for (const auto& waiter : queue.waiters)
     if (const auto rank = ranks.find(waiter->owner); rank != ranks.end())
       waiter->place = first_ + rank->second;
@@ -101,8 +89,8 @@ void LockQueues::adopt_places(const std::string& lock, const std::string& body) 
     if (!queue.owners.contains(std::string(owner)))
       queue.left.push_back({std::string(owner), first_ + rank, until,
                             places[rank]->returns() ? returns_by : Time()});
-  host_.clock->call_at(returns_by, lifetime_.guard([this, lock] { freed(lock); }));
-  freed(lock);
+  for (const Time at : {host_.clock->now(), returns_by})
+    host_.clock->call_at(at, lifetime_.guard([this, lock] { freed(lock); }));
 }
 
 }  // namespace kahuna::node

@@ -48,6 +48,9 @@ class Shard final : public Partitions, public Groups::Hooks {
     const WriteBarrier* barrier = nullptr;
     const ReplicaEvents* events = nullptr;
     std::function<void(LoopStatus&)> describe;
+    // As in GroupHooks.
+    std::function<std::vector<HandOverNote>(PartitionId)> notes_for_successor;
+    std::function<void(const HandOverNote&)> on_note_of_predecessor;
   };
   void connect(Links links) { links_ = std::move(links); }
   MainLoop& main_loop() { return home_; }
@@ -143,6 +146,12 @@ class Shard final : public Partitions, public Groups::Hooks {
   ElectionFreeSpan election_free_span() const override { return high_water_.span(); }
   bool is_held(PartitionId partition, const std::string& position) const override {
     return links_.barrier && links_.barrier->is_held(partition, position);
+  }
+  std::vector<HandOverNote> notes_for_successor(PartitionId partition) override {
+    return links_.notes_for_successor(partition);
+  }
+  void on_note_of_predecessor(const HandOverNote& note) override {
+    links_.on_note_of_predecessor(note);
   }
 
  private:

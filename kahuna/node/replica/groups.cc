@@ -298,6 +298,7 @@ void Groups::process_group(Group& group) {
 void Groups::begin_term(Group& group) {
   groups_.begin_term(group);
   proposer_.begin_term(group);
+  transfers_.begin_term(group);
   maintenance_.reload_deadlines(group);
   maintenance_.check_transactions_soon();
 }

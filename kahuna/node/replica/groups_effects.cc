@@ -47,6 +47,7 @@ void Groups::on_applied(Group& group, const raft::Entry& entry, const partition:
     ephemeral_.on_applied(group, entry.index);
   } else {
     (void)state.take_ephemeral();
+    transfers_.notes().on_applied(group.id, entry, reply);
   }
   if (observer_) observer_->on_apply(self_, group.id, entry, reply, state);
   if (group.leadership) proposer_.complete(group, entry, reply);

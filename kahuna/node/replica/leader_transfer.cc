@@ -184,6 +184,8 @@ void LeaderTransfer::prepare_hand_over(Group& group) {
         close && !proposer_.propose(group, *std::move(close), groups_.next_own_token()))
       SOMETIMES(hand_over_leaves_the_window_open);
   if (group.leadership->deadlines->expiry.has_deadlines()) proposer_.stamp(group);
+  for (const HandOverNote& note : hooks_.notes_for_successor(group.id))
+    if (!proposer_.stamp(group, note)) break;
   const Index last = group.replica.status().last.index;
   if (groups_.is_retired() && last > before) last_entries_.emplace_back(&group, last);
 }

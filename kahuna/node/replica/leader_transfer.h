@@ -1,6 +1,6 @@
 // Transfers the leadership of a loop's groups, on request, for a bad disk, or because the node stops.
 //
-// The leader first logs its ephemeral store and its log time. HandOvers then tracks Raft's transfer.
+// The leader first logs its ephemeral store, its log time and its notes. HandOvers then tracks Raft's transfer.
 #pragma once
 
 #include <functional>
@@ -10,6 +10,7 @@
 #include "kahuna/node/replica/disk/slow_disk.h"
 #include "kahuna/node/replica/disk_policy.h"
 #include "kahuna/node/replica/ephemeral_stores.h"
+#include "kahuna/node/replica/hand_over_notes.h"
 #include "kahuna/node/replica/options.h"
 #include "kahuna/node/replica/proposer.h"
 #include "kahuna/node/replica/state/group_table.h"
@@ -42,6 +43,10 @@ class LeaderTransfer {
   }
   // Follows transfers, and begins one if this node's disk is bad (disk_policy.h) or slow (slow_disk.h).
   void after_step(Group& group);
+  void begin_term(const Group& group) {
+    for (const HandOverNote& note : notes_.take(group)) hooks_.on_note_of_predecessor(note);
+  }
+  HandOverNotes& notes() { return notes_; }
   void on_new_health() { next_attempt_.clear(); }
 
   // The node stops: all leaders hand over, and no replica campaigns. `done` runs after that, or
@@ -71,6 +76,7 @@ class LeaderTransfer {
   HandOvers hand_overs_{
       [this](Token token, Result<> moved) { hooks_.on_transfer(token, std::move(moved)); },
       [this](PartitionId id) { prepare_hand_over(*groups_.find(id)); }};
+  HandOverNotes notes_;
   CloseWindow close_window_;
   std::map<PartitionId, Time> next_attempt_;  // of leave_bad_disk()
   Time log_refuses_until_;                    // leave_slow_disk() pauses until then

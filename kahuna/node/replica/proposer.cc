@@ -97,10 +97,13 @@ bool Proposer::can_stamp(const Group& group) const {
          group.log->refused.empty();
 }
 
-bool Proposer::stamp(Group& group) {
+bool Proposer::stamp(Group& group, const HandOverNote& note) {
   const LogTime now = groups_.log_time(group);
-  if (now == own(group).last_stamp) return true;
-  const partition::Command nothing{.kind = partition::kExpire, .body = partition::expiry_of({})};
+  if (now == own(group).last_stamp && note.body.empty()) return true;
+  const partition::Command nothing{.kind = partition::kExpire,
+                                   .key = note.subject,
+                                   .value = note.body,
+                                   .body = partition::expiry_of({})};
   if (!can_stamp(group) ||
       !group.replica.propose(host_.clock->now(), raft::EntryKind::kCommand,
                              partition::encode(nothing, now), groups_.level_of(group))) {

@@ -44,8 +44,8 @@ class Proposer {
   Result<Index> propose_now(Group& group, partition::Command& command, Token token);
   // After propose(). False: the command still waits here.
   bool is_last_in_log(PartitionId id, Token token);
-  // Proposes an entry with only the log time. False: the log has refused it.
-  bool stamp(Group& group);
+  // Proposes an entry with only the log time, and perhaps a note. False: the log has refused it.
+  bool stamp(Group& group, const HandOverNote& note = {});
   // --- downtime (partition/format/downtime.h) ---
   void set_clocks(std::vector<WallOffset> clocks);
   // Proposes a report of the members' clocks, if the term owes one and they can measure a gap.

@@ -37,6 +37,9 @@ class GroupHooks {
   virtual bool is_held(PartitionId /*partition*/, const std::string& /*position*/) const {
     return false;
   }
+  // The leader is about to hand over; a new leader begins. Neither may call the replicas.
+  virtual std::vector<HandOverNote> notes_for_successor(PartitionId /*partition*/) { return {}; }
+  virtual void on_note_of_predecessor(const HandOverNote& /*note*/) {}
 };
 
 // Gives the memory of a processed `list` to the next one.
