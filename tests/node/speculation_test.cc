@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "kahuna/txn/lock_rules.h"
+#include "kahuna/node/lock_table/lock_rules.h"
 
 namespace kahuna::node::speculation_test {
 namespace {
@@ -17,7 +17,7 @@ TEST(Speculation, LockLastsAsLongAsRecentWritersNeeded) {
   locks.on_used("k", 30_ms);
   EXPECT_EQ(locks.lasts("k", kStart), 70_ms);
   locks.on_used("k", 5_s);
-  EXPECT_EQ(locks.lasts("k", kStart), txn::kShortLock);
+  EXPECT_EQ(locks.lasts("k", kStart), kShortLock);
   for (int i = 0; i < 2000; ++i) locks.on_used("k", 1_ms);
   EXPECT_EQ(locks.lasts("k", kStart), 12_ms);
 }
@@ -35,7 +35,7 @@ TEST(Speculation, ClaimsAreShortWhileUnusedLocksHaveSpentTheCredit) {
 
 TEST(Speculation, OneKeyWithoutCreditShortensTheWholeClaim) {
   Speculation locks;
-  const std::vector<txn::LockRange> claim{{"a"}, {"cold"}, {"k"}};
+  const std::vector<LockRange> claim{{"a"}, {"cold"}, {"k"}};
   for (const char* key : {"a", "k"}) {
     locks.on_conflict(key, kStart);
     locks.on_used(key, 100_ms);

@@ -115,7 +115,7 @@ TEST_F(WideTurn, KeepsItsFirstKeyUntilItsClientHasHadBoth) {
 // Its client would otherwise hold the second key, and queue for the first one again.
 TEST_F(WideTurn, GivesUpBeforeItsFirstPartExpires) {
   read_in_turn(/*second_is_held=*/15_s);
-  node_.advance(txn::kShortLock - 20_ms);
+  node_.advance(node::kShortLock - 20_ms);
   EXPECT_TRUE(read_->has_value());
 }
 

@@ -72,18 +72,18 @@ class TxnLocksTest : public testing::Test {
   }
   // Its end is appended to ends_.
   void write(const partition::Command& command) {
-    txn::LockRequest wanted = lock_request_of(command, /*ephemeral=*/false);
+    LockRequest wanted = lock_request_of(command, /*ephemeral=*/false);
     if (!wanted.terms.age) wanted.terms.age = locks_.new_age();
     acquire(std::move(wanted));
   }
   void read(uint64_t age, const std::string& key) {
-    acquire({{.kind = txn::LockKind::kRead,
-              .owner = txn::automatic_owner(Timestamp(age)),
+    acquire({{.kind = LockKind::kRead,
+              .owner = automatic_owner(Timestamp(age)),
               .age = Timestamp(age),
-              .lasts = txn::kShortLock},
+              .lasts = kShortLock},
              {{position_of(key)}}});
   }
-  void acquire(txn::LockRequest wanted) {
+  void acquire(LockRequest wanted) {
     locks_.acquire(kHere, std::move(wanted),
                    [this](const TxnLocks::Outcome& outcome) { ends_.push_back(outcome.end); });
   }
@@ -199,7 +199,7 @@ TEST_F(TxnLocksTest, PausedHolderDelaysAWriteBriefly) {
   read(1, "k");
   EXPECT_TRUE(passes(kHere, partition::set_command("k", "v", 1))) << "it causes no refusal";
   write(partition::set_command("k", "v", 1));
-  host_.advance(txn::kShortLock - 1_ms);
+  host_.advance(kShortLock - 1_ms);
   EXPECT_EQ(ends_.size(), 1U);
   host_.advance(1_ms);
   EXPECT_EQ(ends_, std::vector(2, End::kGranted));
@@ -215,7 +215,7 @@ TEST_F(TxnLocksTest, ReadersStopQueueingForAKeyWithoutWriters) {
   for (uint64_t age = 1; age <= 20; ++age) read(age, "k");
   for (uint64_t age = 1; age <= 3; ++age) {
     host_.advance(20_ms);
-    locks_.release(kHere, txn::automatic_owner(Timestamp(age)), /*is_unused=*/true);
+    locks_.release(kHere, automatic_owner(Timestamp(age)), /*is_unused=*/true);
   }
   EXPECT_EQ(std::ranges::count(ends_, End::kSkipped), 17);
   EXPECT_FALSE(locks_.is_contended(position_of("k")));
@@ -231,7 +231,7 @@ TEST_F(TxnLocksTest, RenewedLockOutlastsItsTimeAndDelaysNoRead) {
     locks_.renew(kHere, Timestamp(5), {{position_of("k")}});
   }
   EXPECT_EQ(ends_, (std::vector{End::kGranted, End::kSkipped}));
-  host_.advance(txn::kShortLock);
+  host_.advance(kShortLock);
   EXPECT_EQ(ends_.size(), 3U) << "its client has paused";
 }
 
@@ -284,9 +284,9 @@ TEST_F(TxnLocksTest, ConditionalWriteWaitsForTheTurnOfAnotherClient) {
 }
 
 TEST_F(TxnLocksTest, WriteWaitsForAReservationInTheSameQueue) {
-  txn::WideLock lock{.age = Timestamp(5), .until = host_.now() + 1_s};
+  WideLock lock{.age = Timestamp(5), .until = host_.now() + 1_s};
   lock.positions.add(position_of("k"), {});
-  locks_.hold_wide(kHere, txn::automatic_owner(Timestamp(5)), lock);
+  locks_.hold_wide(kHere, automatic_owner(Timestamp(5)), lock);
   write(commit(4, "k"));
   write(partition::set_command("other", "v", 1));
   EXPECT_EQ(ends_.size(), 2U);
@@ -299,13 +299,13 @@ TEST_F(TxnLocksTest, WriteWaitsForAReservationInTheSameQueue) {
 
 TEST_F(TxnLocksTest, LaterBarriersDoNotProlongTheWaitOfAWrite) {
   const auto raise = [this](uint64_t number) {
-    txn::WideLock lock{.kind = txn::LockKind::kBarrier, .until = host_.now() + txn::kBarrierLasts};
+    WideLock lock{.kind = LockKind::kBarrier, .until = host_.now() + kBarrierLasts};
     lock.positions.add(position_of("k"), {});
     locks_.hold_wide(kHere, {1, number}, lock);
   };
   raise(1);
   write(partition::set_command("k", "v", 1));
-  host_.advance(txn::kBarrierLasts - 1_ms);
+  host_.advance(kBarrierLasts - 1_ms);
   raise(2);
   EXPECT_TRUE(ends_.empty());
   host_.advance(1_ms);

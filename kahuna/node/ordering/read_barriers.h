@@ -1,6 +1,6 @@
 // A read barrier proves that some keys were not written while a read-only transaction took its snapshot
 // (transactions/read_confirmation.h). Each led partition has one set. The writes of clients wait in the
-// lock table meanwhile (txn/wide_locks.h), so that a reader of hot keys cannot starve.
+// lock table meanwhile (lock_table/wide_locks.h), so that a reader of hot keys cannot starve.
 //
 //   RB1 no write to a barrier's positions has been proposed since it was raised: such a write removes the barrier;
 //   RB2 Prepare, Decide and Resolve remove none, because they write commit timestamps only;
@@ -12,16 +12,16 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/node/lock_table/wide_locks.h"
 #include "kahuna/partition/indexes/transactions.h"
-#include "kahuna/txn/wide_locks.h"
 #include "runtime/time.h"
 
 namespace kahuna::node {
 
 class ReadBarriers {
  public:
-  static constexpr Duration kLasts = txn::kBarrierLasts;
-  static constexpr size_t kMax = txn::WideLocks::kBarriersMax;
+  static constexpr Duration kLasts = kBarrierLasts;
+  static constexpr size_t kMax = WideLocks::kBarriersMax;
   using Name = partition::TransactionName;
 
   bool empty() const { return barriers_.empty(); }

@@ -389,8 +389,8 @@ void Scripts::commit(const Shared& job, partition::Answer plan, Timestamp now) {
 void Scripts::queue_for_turn(const Shared& job, PartitionId target) {
   TxnLocks& locks = world_.txn_locks;
   if (!locks.table(target)) return run_in_one_turn(job, target);
-  txn::LockRequest write{
-      .terms = {.kind = txn::LockKind::kWrite, .age = locks.new_age()},
+  LockRequest write{
+      .terms = {.kind = LockKind::kWrite, .age = locks.new_age()},
       .piece = std::string(partition::space_start(partition::position_of(job->anchor))),
       .until = job->deadline};
   for (const script::Command& command : job->program->commands)

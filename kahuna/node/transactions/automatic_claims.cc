@@ -17,17 +17,16 @@
 namespace kahuna::node {
 namespace {
 
-auto put_claims(flatbuffers::FlatBufferBuilder& builder,
-                const std::vector<txn::LockRange>& ranges) {
+auto put_claims(flatbuffers::FlatBufferBuilder& builder, const std::vector<LockRange>& ranges) {
   std::vector<flatbuffers::Offset<txn::Claim>> list;
-  for (const txn::LockRange& each : ranges) {
+  for (const LockRange& each : ranges) {
     const auto from = bytes_in(builder, each.from), to = bytes_in(builder, each.to);
     list.push_back(txn::CreateClaim(builder, from, to, each.exclusive));
   }
   return builder.CreateVector(list);
 }
 
-Response claimed(Timestamp version, const std::vector<txn::LockRange>& met) {
+Response claimed(Timestamp version, const std::vector<LockRange>& met) {
   return {.answer = Answer::kDone, .version = version, .body = make_body([&](auto& builder) {
                                                          return txn::CreateClaims(
                                                              builder, 0, put_claims(builder, met));
@@ -45,8 +44,8 @@ Result<Body<txn::Claims>> claims_in(const Request& request) {
 
 // The next attempt's scan with a limit may end at a later key, as when workers take the first job
 // of a bucket. So its claim reaches the bucket's end. A range is exclusive if a key of it is.
-txn::LockRange range_to_lock(const txn::Claim& claim, const std::set<std::string_view>& exclusive) {
-  txn::LockRange range{text_of(claim.from()), text_of(claim.to()), claim.exclusive()};
+LockRange range_to_lock(const txn::Claim& claim, const std::set<std::string_view>& exclusive) {
+  LockRange range{text_of(claim.from()), text_of(claim.to()), claim.exclusive()};
   if (range.to.empty()) return range;
   // A writer's next attempt may create any name with that prefix.
   if (partition::is_prefix_range(range.from)) {
@@ -83,7 +82,7 @@ class AutomaticLocks::Claiming {
       if (claim->exclusive()) exclusive.insert(view_of(claim->from()));
     const partition::Map& map = *owner.service_.view().map();
     for (const txn::Claim* claim : all(claims.claims())) {
-      const txn::LockRange range = range_to_lock(*claim, exclusive);
+      const LockRange range = range_to_lock(*claim, exclusive);
       for (auto& [id, pieces] : by_partition(map, {{range.from, range.to}}, ephemeral)) {
         Part& part = parts[map.find(id)->start];
         part.partition = id;
@@ -115,7 +114,7 @@ class AutomaticLocks::Claiming {
   Response take(Suspend s) {
     Timer renewal(s.fibers().clock());
     // A turn's first part lasts kShortLock. Its client needs the rest of that time.
-    constexpr Duration kLaterPartsMax = txn::kShortLock * 3 / 4;
+    constexpr Duration kLaterPartsMax = kShortLock * 3 / 4;
     Time until = deadline_;
     // Most partitions of a wide transaction are free, and need not be asked one by one.
     constexpr size_t kInTurnMax = 2, kWideRoundsMax = 3;
@@ -141,16 +140,16 @@ class AutomaticLocks::Claiming {
   enum class How : uint8_t { kWait, kTry, kRenew, kLost, kShorten, kRelease, kEnd };
   struct Part {
     PartitionId partition;
-    std::vector<txn::LockRange> ranges = {};
+    std::vector<LockRange> ranges = {};
     bool is_held = false;
   };
 
   Request request(size_t place, How how) const {
     const Part& part = parts_[place];
-    std::vector<txn::LockRange> all;
+    std::vector<LockRange> all;
     for (size_t i = 0; how == How::kLost && i < parts_.size(); ++i)
       all.insert(all.end(), parts_[i].ranges.begin(), parts_[i].ranges.end());
-    const std::vector<txn::LockRange>& ranges = how == How::kLost ? all : part.ranges;
+    const std::vector<LockRange>& ranges = how == How::kLost ? all : part.ranges;
     Request its = txn_request(
         partition::kTxnAcquire, {}, {}, make_body([&](auto& builder) {
           const bool waits = how == How::kWait;
@@ -168,7 +167,7 @@ class AutomaticLocks::Claiming {
 
   // The earlier parts must outlast the wait for a later one.
   void keep_held(Timer& timer) {
-    timer.start_after(txn::kShortLock / 2, [this, &timer] {
+    timer.start_after(kShortLock / 2, [this, &timer] {
       for (size_t i = 0; i < parts_.size(); ++i)
         if (parts_[i].is_held) router_.send(request(i, How::kRenew), deadline_, [](Response&&) {});
       keep_held(timer);
@@ -213,7 +212,7 @@ class AutomaticLocks::Claiming {
   const Time deadline_;
   std::vector<Part> parts_;
   Timestamp newest_;
-  std::vector<txn::LockRange> met_;
+  std::vector<LockRange> met_;
 };
 
 Result<Response> AutomaticLocks::claim(Suspend s, Call& call, Time deadline) {
@@ -254,7 +253,7 @@ Result<Response> AutomaticLocks::claim(Suspend s, Call& call, Time deadline) {
 
 bool AutomaticLocks::claim_turn(Suspend s, const Turn& turn, Time until) {
   SOMETIMES(turn_takes_several_keys);
-  std::vector<txn::LockRange> ranges;
+  std::vector<LockRange> ranges;
   ranges.reserve(turn.keys->size());
   for (const std::string& position : *turn.keys) ranges.push_back({position});
   const std::string body = make_body([&](auto& builder) {
@@ -271,35 +270,35 @@ bool AutomaticLocks::claim_turn(Suspend s, const Turn& turn, Time until) {
 }
 
 Duration AutomaticLocks::claim_lasts(const txn::Claims& claims,
-                                     const std::vector<txn::LockRange>& ranges) const {
+                                     const std::vector<LockRange>& ranges) const {
   if (claims.has_no_writes()) return locks_.read_lock_lasts(ranges);
   const uint64_t now_ms = txn::millis_of(service_.view().marks().version);
   const uint64_t taken_ms = now_ms - std::min(now_ms, txn::millis_of(Timestamp(claims.age())));
   const Duration lasts =
       Duration::millis(static_cast<int64_t>(std::min<uint64_t>(taken_ms, kClaimMax.millis())));
-  return std::min(txn::kShortLock + lasts, kClaimMax);
+  return std::min(kShortLock + lasts, kClaimMax);
 }
 
 Result<Response> AutomaticLocks::acquire(Suspend s, Call& call, Time deadline) {
   const Request& request = call.request;
   ASSIGN_OR_RETURN(const auto claims, claims_in(request));
   const Timestamp age(claims->age());
-  const txn::LockOwner owner = txn::automatic_owner(age);
+  const LockOwner owner = automatic_owner(age);
   if (!claims->claims()) {
     locks_.release(request.partition, owner, /*is_unused=*/claims->releases());
     return Response{.answer = Answer::kDone};
   }
-  txn::LockRequest wanted{.terms = {.kind = txn::LockKind::kClaim,
-                                    .owner = owner,
-                                    .age = age,
-                                    .depth = claims->is_last() ? txn::kLastClaimDepth : 0,
-                                    .has_locks = claims->has_locks(),
-                                    .no_wait = claims->no_wait(),
-                                    .is_speculative = claims->has_no_writes()},
-                          .until = end_of_wait(request)};
+  LockRequest wanted{.terms = {.kind = LockKind::kClaim,
+                               .owner = owner,
+                               .age = age,
+                               .depth = claims->is_last() ? kLastClaimDepth : 0,
+                               .has_locks = claims->has_locks(),
+                               .no_wait = claims->no_wait(),
+                               .is_speculative = claims->has_no_writes()},
+                     .until = end_of_wait(request)};
   std::vector<CheckedRead> reads;
-  std::vector<txn::LockRange> met;
-  const txn::LockTable* table = locks_.table(request.partition);
+  std::vector<LockRange> met;
+  const LockTable* table = locks_.table(request.partition);
   for (const txn::Claim* claim : all(claims->claims())) {
     const CheckedRead& read =
         reads.emplace_back(CheckedRead{text_of(claim->from()), text_of(claim->to()), kLatest});
@@ -317,7 +316,7 @@ Result<Response> AutomaticLocks::acquire(Suspend s, Call& call, Time deadline) {
   }
   if (claims->has_lost()) {
     const Turn::Keys keys = request.ephemeral ? nullptr : TxnLocks::turn_keys(wanted.ranges);
-    for (const txn::LockRange& range : wanted.ranges)
+    for (const LockRange& range : wanted.ranges)
       if (request.ephemeral || service_.view().map()->owner_of(range.from).id == request.partition)
         locks_.on_lost(range.from, {age, claims->client(), keys}, now());
   }
@@ -334,8 +333,8 @@ Result<Response> AutomaticLocks::acquire(Suspend s, Call& call, Time deadline) {
     return Response{.answer = Answer::kDone};
   }
   // An earlier part of a speculative lock must outlast the wait for the later ones.
-  if (Duration& lasts = wanted.terms.lasts; !claims->is_last() && lasts < txn::kShortLock)
-    lasts = claims->is_turn() ? txn::kShortLock : std::min(lasts * 2, txn::kShortLock);
+  if (Duration& lasts = wanted.terms.lasts; !claims->is_last() && lasts < kShortLock)
+    lasts = claims->is_turn() ? kShortLock : std::min(lasts * 2, kShortLock);
   TxnLocks::Outcome locked = lock(s, request.partition, std::move(wanted));
   if (locked.end == TxnLocks::End::kNotLeader) return fail(locked.error());
   // The further parts of a turn would delay others in vain.

@@ -46,7 +46,7 @@ void AutomaticLocks::spawn(Step step, Call&& call) {
       });
 }
 
-TxnLocks::Outcome AutomaticLocks::lock(Suspend s, PartitionId partition, txn::LockRequest request) {
+TxnLocks::Outcome AutomaticLocks::lock(Suspend s, PartitionId partition, LockRequest request) {
   if (!service_.view().leads(partition)) return {TxnLocks::End::kNotLeader};
   return await<TxnLocks::Outcome>(s, [&](auto done) {
     locks_.acquire(partition, std::move(request),

@@ -36,7 +36,7 @@ class AutomaticLocks {
   Time end_of_wait(const Request& request) const {
     return request.deadline.end_of_wait(now(), kWaitMax);
   }
-  TxnLocks::Outcome lock(Suspend s, PartitionId partition, txn::LockRequest request);
+  TxnLocks::Outcome lock(Suspend s, PartitionId partition, LockRequest request);
   // Waits for the earlier writes of these positions, and returns their newest version.
   Result<Timestamp> newest_version(Suspend s, PartitionId partition,
                                    const std::vector<CheckedRead>& reads, Timestamp age,
@@ -61,7 +61,7 @@ class AutomaticLocks {
   Result<Response> acquire(Suspend s, Call& call, Time deadline);
   // Takes a turn at persistent keys of any partitions, as a claim takes its locks.
   bool claim_turn(Suspend s, const Turn& turn, Time until);
-  Duration claim_lasts(const txn::Claims& claims, const std::vector<txn::LockRange>& ranges) const;
+  Duration claim_lasts(const txn::Claims& claims, const std::vector<LockRange>& ranges) const;
 
   Fibers& fibers_;
   Service& service_;

@@ -11,12 +11,12 @@
 namespace kahuna::node {
 namespace {
 
-txn::LockRequest read_lock(const Request& request, Timestamp age, uint32_t depth, Time until) {
+LockRequest read_lock(const Request& request, Timestamp age, uint32_t depth, Time until) {
   const std::string position = partition::position_of(request.command.key);
-  return {.terms = {.kind = txn::LockKind::kRead,
-                    .owner = txn::automatic_owner(age),
+  return {.terms = {.kind = LockKind::kRead,
+                    .owner = automatic_owner(age),
                     .age = age,
-                    .lasts = txn::kShortLock,
+                    .lasts = kShortLock,
                     .depth = depth},
           .ranges = {{lock_position(position, request.ephemeral)}},
           .piece = request.ephemeral ? std::string(partition::space_start(position)) : "",
@@ -35,7 +35,7 @@ bool AutomaticLocks::is_starving(const Request& request) const {
   if (request.age <= kNoWait || request.at == kLatest || request.own ||
       txn::millis_of(request.at) <= txn::millis_of(request.age))
     return false;
-  const txn::LockTable* table = locks_.table(service_.view().partition_of(request.command.key));
+  const LockTable* table = locks_.table(service_.view().partition_of(request.command.key));
   return (table == nullptr || table->explicit_locks() == 0) &&
          locks_.has_queue(partition::position_of(request.command.key));
 }
@@ -64,9 +64,9 @@ Result<Response> AutomaticLocks::read(Suspend s, Call& call, Time deadline) {
   request.forwarded = false;
   if (value.empty()) {
     // Its snapshot cannot move, so it may need the lock for its next attempt.
-    txn::LockRequest wanted = read_lock(request, age, 0, end_of_wait(request));
+    LockRequest wanted = read_lock(request, age, 0, end_of_wait(request));
     wanted.terms.validates = true;
-    wanted.terms.lasts = txn::kShortLock / 4;  // it may wait in a cycle, and never releases
+    wanted.terms.lasts = kShortLock / 4;  // it may wait in a cycle, and never releases
     (void)lock(s, partition, std::move(wanted));
     return messages_.cluster().call(s, std::move(request), deadline);
   }
@@ -82,8 +82,8 @@ Result<Response> AutomaticLocks::read(Suspend s, Call& call, Time deadline) {
     RETURN_IF_ERROR(validate(earlier.back()));
   }
   age = (*queue)->age() != 0 ? Timestamp((*queue)->age()) : locks_.new_age();
-  const uint32_t depth = (*queue)->locks() + ((*queue)->has_claimed() ? txn::kLastClaimDepth : 0);
-  txn::LockRequest wanted = read_lock(request, age, depth, end_of_wait(request));
+  const uint32_t depth = (*queue)->locks() + ((*queue)->has_claimed() ? kLastClaimDepth : 0);
+  LockRequest wanted = read_lock(request, age, depth, end_of_wait(request));
   if (!(*queue)->has_claimed()) wanted.terms.lasts = locks_.read_lock_lasts(wanted.ranges[0].from);
   TxnLocks::Outcome locked = lock(s, partition, std::move(wanted));
   Result<Response> response = fail(locked.error());
@@ -95,7 +95,7 @@ Result<Response> AutomaticLocks::read(Suspend s, Call& call, Time deadline) {
   if (response)
     response->age = age;
   else
-    locks_.release(partition, txn::automatic_owner(age));
+    locks_.release(partition, automatic_owner(age));
   return response;
 }
 
@@ -145,7 +145,7 @@ Result<Response> AutomaticLocks::read_in_turn(Suspend s, Call& call, Time deadli
   const PartitionId partition =
       service_.view().partition_of(request.command.key, request.ephemeral);
   const Time until = now() + std::min(kWaitMax, (deadline - now()) / 4);
-  txn::LockRequest wanted = read_lock(request, {}, 0, until);
+  LockRequest wanted = read_lock(request, {}, 0, until);
   const std::string position = wanted.ranges[0].from;
   if (const auto turn = locks_.take_turn(position, reader_of(request))) {
     SOMETIMES(read_gets_a_turn);

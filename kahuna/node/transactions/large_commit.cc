@@ -160,8 +160,8 @@ void LargeCommit::unlock() {
 // Twice the time from the first attempt's start to this commit, so it grows with each conflict.
 Duration LargeCommit::time_of_next_attempt() const {
   const auto millis = txn::millis_of(began_) - txn::millis_of(std::min(run_.age(), began_));
-  return txn::kShortLock + Duration::millis(std::min<int64_t>(
-                               2 * millis, txn::time_for(size_.items, size_.bytes).millis()));
+  return kShortLock + Duration::millis(std::min<int64_t>(
+                          2 * millis, txn::time_for(size_.items, size_.bytes).millis()));
 }
 
 // --- the phases ---

@@ -17,19 +17,19 @@ Response reserve(TxnLocks& locks, const Request& request, Time now) {
   const txn::Reserve& wanted = **body;
   const Timestamp age(wanted.age());
   if (wanted.lasts_ms() == 0 || !wanted.hashes()) {
-    locks.end_wide(request.partition, txn::automatic_owner(age));
+    locks.end_wide(request.partition, automatic_owner(age));
     return {.answer = Answer::kFound};
   }
   const Duration lasts = Duration::millis(wanted.lasts_ms());
-  txn::WideLock lock{.kind = txn::LockKind::kReservation,
-                     .age = age,
-                     .positions = {{wanted.hashes()->begin(), wanted.hashes()->end()}},
-                     .until = now + lasts,
-                     .lasts = lasts,
-                     .renewed_until_max = now + txn::LockTable::kRenewedMax};
+  WideLock lock{.kind = LockKind::kReservation,
+                .age = age,
+                .positions = {{wanted.hashes()->begin(), wanted.hashes()->end()}},
+                .until = now + lasts,
+                .lasts = lasts,
+                .renewed_until_max = now + LockTable::kRenewedMax};
   for (const txn::Read* range : all(wanted.ranges()))
     lock.positions.ranges.emplace_back(view_of(range->from()), view_of(range->to()));
-  locks.hold_wide(request.partition, txn::automatic_owner(age), std::move(lock));
+  locks.hold_wide(request.partition, automatic_owner(age), std::move(lock));
   return {.answer = Answer::kFound};
 }
 
@@ -38,10 +38,10 @@ void delay_writes(TxnLocks& locks, const Request& request, Time now) {
   const auto body = Body<txn::Barrier>::read(request.command.body);
   if (!body || !(*body)->id()) return;
   const txn::Barrier& barrier = **body;
-  const txn::LockOwner owner{barrier.id()->client(), barrier.id()->sequence()};
+  const LockOwner owner{barrier.id()->client(), barrier.id()->sequence()};
   if (barrier.lowers())
     return locks.end_wide(request.partition, owner, Duration::millis(barrier.linger_ms()));
-  txn::WideLock lock{.kind = txn::LockKind::kBarrier, .until = now + txn::kBarrierLasts};
+  WideLock lock{.kind = LockKind::kBarrier, .until = now + kBarrierLasts};
   for (const txn::Read* read : all(barrier.reads()))
     lock.positions.add(view_of(read->from()), view_of(read->to()));
   std::ranges::sort(lock.positions.hashes);

@@ -8,7 +8,7 @@ namespace {
 
 constexpr Duration kCredit = Speculation::kBurst * Speculation::kWasteDivisor;
 // A paused client must not turn the locks of a busy key off for long.
-constexpr Duration kPauseMax = txn::kShortLock * Speculation::kWasteDivisor;
+constexpr Duration kPauseMax = kShortLock * Speculation::kWasteDivisor;
 
 }  // namespace
 
@@ -45,12 +45,12 @@ Duration Speculation::lasts(std::string_view position, Time now) const {
 Duration Speculation::usual_length(std::string_view position) const {
   const auto found = keys_.find(position);
   const Duration usual = found != keys_.end() ? found->second.usual : Duration();
-  return std::min(kLastsMin + usual * 2, txn::kShortLock);  // SPC1
+  return std::min(kLastsMin + usual * 2, kShortLock);  // SPC1
 }
 
-Duration Speculation::lasts(std::span<const txn::LockRange> ranges, Time now) const {
+Duration Speculation::lasts(std::span<const LockRange> ranges, Time now) const {
   Duration longest = kLastsMin;
-  for (const txn::LockRange& range : ranges) {
+  for (const LockRange& range : ranges) {
     const auto found = keys_.find(range.from);
     if (found != keys_.end() && found->second.paid_at > now + kCredit) return kLastsMin;  // SPC2
     longest = std::max(longest, lasts(range.from, now));
@@ -114,7 +114,7 @@ void Speculation::on_used(std::string_view position, Duration took) {
   // Every expired lock of a writer costs a conflict, so the rare slow ones count for long.
   constexpr int64_t kDecayDivisor = 256;
   if (Key* key = find(position))
-    key->usual = std::max(std::min(took, txn::kShortLock), key->usual - key->usual / kDecayDivisor);
+    key->usual = std::max(std::min(took, kShortLock), key->usual - key->usual / kDecayDivisor);
 }
 
 void Speculation::on_unused(std::string_view position, Time since, Time now, bool delays) {
@@ -129,8 +129,7 @@ void Speculation::on_unused(std::string_view position, Time since, Time now, boo
 void Speculation::on_late_write(std::string_view position, Time arrival) {
   Key* key = find(position);
   const std::optional<Time> since = key ? std::exchange(key->unused_since, {}) : std::nullopt;
-  if (since && arrival - *since <= txn::kShortLock)
-    key->usual = std::max(key->usual, arrival - *since);
+  if (since && arrival - *since <= kShortLock) key->usual = std::max(key->usual, arrival - *since);
 }
 
 void Speculation::pause(std::string_view position, Time until) {

@@ -12,8 +12,8 @@
 #include <string>
 #include <string_view>
 
+#include "kahuna/node/lock_table/lock_rules.h"
 #include "kahuna/node/transactions/earned_turns.h"
-#include "kahuna/txn/lock_rules.h"
 #include "runtime/time.h"
 
 namespace kahuna::node {
@@ -34,7 +34,7 @@ class Speculation {
   // and so keep this key without credit.
   Duration usual_length(std::string_view position) const;
   // Of a claim, which holds all its keys for the same time.
-  Duration lasts(std::span<const txn::LockRange> ranges, Time now) const;
+  Duration lasts(std::span<const LockRange> ranges, Time now) const;
 
   // A write of the key has met a conflict.
   void on_conflict(std::string_view position, Time now);

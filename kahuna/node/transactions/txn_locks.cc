@@ -18,20 +18,17 @@
 namespace kahuna::node {
 namespace {
 
-using txn::LockKind;
-using txn::LockVerdict;
-
 // Most keys of a larger write are not contended.
 constexpr size_t kMarkedKeysMax = 16;
 constexpr Timestamp kYoungest{UINT64_MAX};
 
-Response lock_response(Answer answer, const txn::LockOwner& owner) {
+Response lock_response(Answer answer, const LockOwner& owner) {
   return {.answer = answer, .body = make_body([&](auto& builder) {
                               return txn::CreateLocked(builder, owner.session, owner.client);
                             })};
 }
 
-TxnLocks::Outcome outcome_of(const txn::LockTable::Decision& decision, TxnLocks::End if_blocked) {
+TxnLocks::Outcome outcome_of(const LockTable::Decision& decision, TxnLocks::End if_blocked) {
   if (decision.is_granted()) return {};
   return {decision.verdict == LockVerdict::kRestart ? TxnLocks::End::kRefused : if_blocked,
           key_of_lock(decision.position), decision.holder, decision.kind};
@@ -59,37 +56,37 @@ Timestamp TxnLocks::new_age() {
   return last_age_ = std::max(drawn, Timestamp(last_age_.value() + 1 + random_.below(64)));
 }
 
-const txn::LockTable* TxnLocks::table(PartitionId partition) const {
+const LockTable* TxnLocks::table(PartitionId partition) const {
   const auto found = tables_.find(partition);
   return found == tables_.end() || found->second.empty() ? nullptr : &found->second;
 }
 
-bool TxnLocks::is_locked(PartitionId partition, txn::LockRequest write) {
-  const txn::LockTable* its = table(partition);
+bool TxnLocks::is_locked(PartitionId partition, LockRequest write) {
+  const LockTable* its = table(partition);
   if (!write.terms.age) write.terms.age = kYoungest;
   return its != nullptr && its->check(write, now()).is_explicit;
 }
 
-void TxnLocks::acquire(PartitionId partition, txn::LockRequest request, Done done) {
-  txn::LockTable& table = tables_[partition];
-  txn::LockTerms& terms = request.terms;
+void TxnLocks::acquire(PartitionId partition, LockRequest request, Done done) {
+  LockTable& table = tables_[partition];
+  LockTerms& terms = request.terms;
   table.expire(now());
   resolve(table);
   if (terms.kind == LockKind::kClaim) table.release(terms.owner);
   table.renew(terms.owner, now());
-  const bool is_optional = txn::is_automatic(terms.kind) || terms.kind == LockKind::kWrite;
+  const bool is_optional = is_automatic(terms.kind) || terms.kind == LockKind::kWrite;
   if (is_optional && table.other_locks() >= kMax) terms.lasts = {};
   if (terms.kind == LockKind::kWrite &&
-      std::ranges::any_of(table.locks_of(txn::automatic_owner(terms.age)), [&](const auto& each) {
+      std::ranges::any_of(table.locks_of(automatic_owner(terms.age)), [&](const auto& each) {
         return each.second == LockKind::kClaim || table.has_waiters(each.first.from);
       }))
     mark(request.ranges, terms.restarts);
 
-  txn::LockTable::Decision decision = table.lock(request, now());
+  LockTable::Decision decision = table.lock(request, now());
   if (decision.verdict != LockVerdict::kWait || terms.no_wait) {
     ended_.emplace_back(std::move(done), outcome_of(decision, End::kRefused));
   } else if (table.waiters() >= kMax) {
-    const bool skips = txn::is_automatic(terms.kind) || (is_optional && !decision.is_explicit);
+    const bool skips = is_automatic(terms.kind) || (is_optional && !decision.is_explicit);
     ended_.emplace_back(std::move(done), outcome_of(decision, skips ? End::kSkipped : End::kFull));
   } else {
     note_wait(terms, decision);
@@ -101,7 +98,7 @@ void TxnLocks::acquire(PartitionId partition, txn::LockRequest request, Done don
   notify();
 }
 
-void TxnLocks::note_wait(const txn::LockTerms& terms, const txn::LockTable::Decision& blocked) {
+void TxnLocks::note_wait(const LockTerms& terms, const LockTable::Decision& blocked) {
   if (blocked.kind == LockKind::kReservation) SOMETIMES(write_waits_for_a_reservation);
   if (blocked.kind == LockKind::kBarrier) SOMETIMES(write_waits_for_a_reader);
   if (terms.kind == LockKind::kWrite) SOMETIMES(write_waits_for_a_lock);
@@ -113,7 +110,7 @@ void TxnLocks::note_wait(const txn::LockTerms& terms, const txn::LockTable::Deci
 
 void TxnLocks::update(PartitionId partition, const auto& change) {
   if (!table(partition)) return;
-  txn::LockTable& its = tables_.at(partition);
+  LockTable& its = tables_.at(partition);
   change(its);
   resolve(its);
   notify();
@@ -121,68 +118,66 @@ void TxnLocks::update(PartitionId partition, const auto& change) {
 
 OpenTransactions::Source TxnLocks::open_transactions() {
   // The node that holds a session knows it by the same number.
-  static constexpr auto id_of = [](const txn::LockTable::Holder& holder) {
+  static constexpr auto id_of = [](const LockTable::Holder& holder) {
     const auto [client, session] = holder.owner;
     return holder.kind == LockKind::kFirm ? session
                                           : hash64(std::as_bytes(std::span(&session, 1)), client);
   };
   const auto list = [this](std::vector<OpenTransaction>& all) {
     for (const auto& [partition, table] : tables_)
-      for (const txn::LockTable::Holder& holder : table.holders())
+      for (const LockTable::Holder& holder : table.holders())
         all.push_back({id_of(holder),
-                       holder.kind == LockKind::kFirm   ? "session-locks"
-                       : txn::is_automatic(holder.kind) ? "automatic-locks"
-                                                        : "locks",
+                       holder.kind == LockKind::kFirm ? "session-locks"
+                       : is_automatic(holder.kind)    ? "automatic-locks"
+                                                      : "locks",
                        now() - holder.since, holder.locks, holder.waiters,
                        partition::first_key_at(holder.position)});
   };
   const auto end = [this](uint64_t id) {
-    std::vector<std::pair<PartitionId, txn::LockOwner>> found;
+    std::vector<std::pair<PartitionId, LockOwner>> found;
     for (const auto& [partition, table] : tables_)
-      for (const txn::LockTable::Holder& holder : table.holders())
+      for (const LockTable::Holder& holder : table.holders())
         if (id_of(holder) == id) found.emplace_back(partition, holder.owner);
     for (const auto& [partition, owner] : found) release(partition, owner);
   };
   return {list, end};
 }
 
-void TxnLocks::release(PartitionId partition, const txn::LockOwner& owner, bool is_unused) {
+void TxnLocks::release(PartitionId partition, const LockOwner& owner, bool is_unused) {
   update(partition,
-         [&](txn::LockTable& its) { is_unused ? its.release_unused(owner) : its.release(owner); });
+         [&](LockTable& its) { is_unused ? its.release_unused(owner) : its.release(owner); });
 }
 
-void TxnLocks::release(PartitionId partition, const txn::LockOwner& owner,
-                       const txn::LockRange& range) {
-  update(partition, [&](txn::LockTable& its) { its.release(owner, range); });
+void TxnLocks::release(PartitionId partition, const LockOwner& owner, const LockRange& range) {
+  update(partition, [&](LockTable& its) { its.release(owner, range); });
 }
 
-void TxnLocks::renew(PartitionId partition, Timestamp age,
-                     const std::vector<txn::LockRange>& ranges) {
-  update(partition, [&](txn::LockTable& its) {
-    if (ranges.empty()) return its.renew_wide(txn::automatic_owner(age), now());
-    for (const txn::LockRange& range : ranges) its.renew(age, range, now());
-    for (const auto& [range, kind] : its.locks_of(txn::automatic_owner(age))) {
-      reads_.pause(range.from, now() + txn::kShortLock);
-      turns_.pause(range.from, now() + txn::kShortLock);
+void TxnLocks::renew(PartitionId partition, Timestamp age, const std::vector<LockRange>& ranges) {
+  update(partition, [&](LockTable& its) {
+    if (ranges.empty()) return its.renew_wide(automatic_owner(age), now());
+    for (const LockRange& range : ranges) its.renew(age, range, now());
+    for (const auto& [range, kind] : its.locks_of(automatic_owner(age))) {
+      reads_.pause(range.from, now() + kShortLock);
+      turns_.pause(range.from, now() + kShortLock);
       dismiss(its, range.from, LockKind::kRead);
       dismiss(its, range.from, LockKind::kTurn);
     }
   });
 }
 
-void TxnLocks::shorten(PartitionId partition, const txn::LockRequest& request) {
-  update(partition, [&](txn::LockTable& its) { its.shorten(request, now()); });
+void TxnLocks::shorten(PartitionId partition, const LockRequest& request) {
+  update(partition, [&](LockTable& its) { its.shorten(request, now()); });
 }
 
-void TxnLocks::hold_wide(PartitionId partition, const txn::LockOwner& owner, txn::WideLock lock) {
-  txn::LockTable& its = tables_[partition];
+void TxnLocks::hold_wide(PartitionId partition, const LockOwner& owner, WideLock lock) {
+  LockTable& its = tables_[partition];
   its.hold_wide(owner, std::move(lock));
   resolve(its);
   notify();
 }
 
-void TxnLocks::end_wide(PartitionId partition, const txn::LockOwner& owner, Duration after) {
-  update(partition, [&](txn::LockTable& its) { its.end_wide(owner, now() + after, now()); });
+void TxnLocks::end_wide(PartitionId partition, const LockOwner& owner, Duration after) {
+  update(partition, [&](LockTable& its) { its.end_wide(owner, now() + after, now()); });
 }
 
 void TxnLocks::serve(Request&& request, Callback<void(Response&&)> done) {
@@ -190,16 +185,16 @@ void TxnLocks::serve(Request&& request, Callback<void(Response&&)> done) {
   if (!body || view_of((*body)->from()).empty())
     return done({.error = {ErrorCode::kInvalid, "the request's body is malformed"}});
   const txn::Lock& lock = **body;
-  const txn::LockRange range{text_of(lock.from()), text_of(lock.to()), lock.exclusive()};
+  const LockRange range{text_of(lock.from()), text_of(lock.to()), lock.exclusive()};
   const std::string piece = lock.piece() ? text_of(lock.piece()) : range.from;
   const PartitionId partition = leaders_.owner_of(piece);
   const OperationId& id = request.command.operation;
-  const txn::LockOwner owner{id.client, lock.session() != 0 ? lock.session() : id.sequence};
+  const LockOwner owner{id.client, lock.session() != 0 ? lock.session() : id.sequence};
   if (request.kind() == partition::kTxnUnlock) {
     lock.firm() ? release(partition, owner, range) : release(partition, owner);
     return done(lock_response(Answer::kDone, {0, owner.session}));
   }
-  const txn::LockTable* its = table(partition);
+  const LockTable* its = table(partition);
   if (lock.checks())
     return done(lock_response(
         its && its->is_held_by(owner, range.from) ? Answer::kDone : Answer::kNotSet, {}));
@@ -210,12 +205,12 @@ void TxnLocks::serve(Request&& request, Callback<void(Response&&)> done) {
     last_age_ = std::max(last_age_, age);
   const auto lasts_ms =
       static_cast<int64_t>(std::min<uint64_t>(lock.lasts_ms(), kLastsMax.millis()));
-  const txn::LockTerms terms{.kind = lock.firm() ? LockKind::kFirm : LockKind::kExplicit,
-                             .owner = owner,
-                             .age = age,
-                             .lasts = lasts_ms > 0 ? Duration::millis(lasts_ms) : kLasts,
-                             .no_wait = lock.firm() || request.age == kNoWait,
-                             .yields = lock.yields()};
+  const LockTerms terms{.kind = lock.firm() ? LockKind::kFirm : LockKind::kExplicit,
+                        .owner = owner,
+                        .age = age,
+                        .lasts = lasts_ms > 0 ? Duration::millis(lasts_ms) : kLasts,
+                        .no_wait = lock.firm() || request.age == kNoWait,
+                        .yields = lock.yields()};
   acquire(partition, {terms, {range}, piece, request.deadline.end_of_wait()},
           [owner, done = std::move(done)](const Outcome& outcome) mutable {
             if (outcome.end == End::kGranted)
@@ -244,25 +239,25 @@ void TxnLocks::leader_changed() {
 
 // --- contended keys ---
 
-void TxnLocks::on_conflict(std::string_view key, const std::vector<txn::LockRange>& written) {
+void TxnLocks::on_conflict(std::string_view key, const std::vector<LockRange>& written) {
   ++activity_.contention.conflicts;
   if (activity_.contended.is_due()) activity_.contended.add(now(), key, /*writes=*/true);
   const auto found = std::ranges::find_if(
-      written, [&](const txn::LockRange& each) { return key_of_lock(each.from) == key; });
+      written, [&](const LockRange& each) { return key_of_lock(each.from) == key; });
   if (found != written.end())
     mark(written.size() <= kMarkedKeysMax ? written : std::vector{*found}, /*is_queued=*/false);
 }
 
-void TxnLocks::mark(const std::vector<txn::LockRange>& written, bool is_queued) {
+void TxnLocks::mark(const std::vector<LockRange>& written, bool is_queued) {
   if (written.size() > kMarkedKeysMax) return;
-  for (const txn::LockRange& each : written) {
+  for (const LockRange& each : written) {
     reads_.on_conflict(each.from, now());
     if (is_queued) queued_.raise(each.from, 1, now());
   }
 }
 
-void TxnLocks::note_holds(txn::LockTable& table) {
-  for (const txn::LockTable::Hold& hold : table.take_holds()) {
+void TxnLocks::note_holds(LockTable& table) {
+  for (const LockTable::Hold& hold : table.take_holds()) {
     const bool is_turn = hold.kind == LockKind::kTurn;
     Speculation& its = is_turn ? turns_ : reads_;
     if (hold.is_used) {
@@ -279,7 +274,7 @@ void TxnLocks::note_holds(txn::LockTable& table) {
   }
 }
 
-void TxnLocks::dismiss(txn::LockTable& table, const std::string& position, LockKind kind) {
+void TxnLocks::dismiss(LockTable& table, const std::string& position, LockKind kind) {
   for (const uint64_t number : table.waiters_at(position, kind)) {
     SOMETIMES(read_leaves_the_queue_of_a_cold_key);
     table.drop(number);
@@ -289,18 +284,18 @@ void TxnLocks::dismiss(txn::LockTable& table, const std::string& position, LockK
 
 // --- turns ---
 
-txn::LockTerms TxnLocks::turn_terms(std::string_view position, const Turn& turn) const {
+LockTerms TxnLocks::turn_terms(std::string_view position, const Turn& turn) const {
   return {.kind = LockKind::kTurn,
-          .owner = txn::kTurnOwner,
+          .owner = kTurnOwner,
           .age = turn.age,
           .lasts = turns_.usual_length(position),
-          .depth = txn::kLastClaimDepth,
+          .depth = kLastClaimDepth,
           .client = turn.client};
 }
 
-Turn::Keys TxnLocks::turn_keys(const std::vector<txn::LockRange>& ranges) {
+Turn::Keys TxnLocks::turn_keys(const std::vector<LockRange>& ranges) {
   std::vector<std::string> keys;
-  for (const txn::LockRange& range : ranges) {
+  for (const LockRange& range : ranges) {
     if (!range.exclusive || !range.to.empty()) continue;
     if (keys.size() == Turn::kKeysMax) return nullptr;
     keys.push_back(range.from);
@@ -317,7 +312,7 @@ void TxnLocks::on_lost(const std::string& position, Turn turn, Time received) {
 }
 
 void TxnLocks::on_won(PartitionId partition, const std::string& position) {
-  update(partition, [&](txn::LockTable& its) { its.end_turn(position); });
+  update(partition, [&](LockTable& its) { its.end_turn(position); });
   // A turn must last until its write is applied.
   turns_.on_late_write(position, now());
 }
@@ -333,13 +328,13 @@ void TxnLocks::end_wait(uint64_t number, Outcome outcome) {
   ended_.emplace_back(std::move(waiter.done), std::move(outcome));
 }
 
-void TxnLocks::resolve(txn::LockTable& table) {
+void TxnLocks::resolve(LockTable& table) {
   note_holds(table);
   for (const auto& [number, decision] : table.resolve(now()))
     end_wait(number, outcome_of(decision, End::kTimedOut));
   note_holds(table);  // of the granted writes; these end no wait
   // The timer also removes empty tables.
-  const Time next = table.empty() ? now() + txn::kShortLock : table.next_expiry();
+  const Time next = table.empty() ? now() + kShortLock : table.next_expiry();
   if (next < timer_.deadline()) timer_.start_at(next, [this] { on_timer(); });
 }
 

@@ -1,4 +1,4 @@
-// Holds the lock tables (txn/lock_table.h) of the partitions that this loop leads, and notifies their
+// Holds the lock tables (lock_table/lock_table.h) of the partitions that this loop leads, and notifies their
 // waiters. A table starts empty after
 // a change of leader, and in the child of a split.
 //
@@ -14,9 +14,9 @@
 #include "kahuna/node/api/activity.h"
 #include "kahuna/node/api/clients/open_transactions.h"
 #include "kahuna/node/api/request.h"
+#include "kahuna/node/lock_table/lock_table.h"
 #include "kahuna/node/transactions/contended_keys.h"
 #include "kahuna/node/transactions/speculation.h"
-#include "kahuna/txn/lock_table.h"
 #include "runtime/host.h"
 #include "runtime/timer.h"
 
@@ -39,8 +39,8 @@ class TxnLocks {
   struct Outcome {
     End end = End::kGranted;
     std::string key;  // where it was blocked
-    txn::LockOwner holder;
-    txn::LockKind kind = txn::LockKind::kWrite;  // of the holder's lock
+    LockOwner holder;
+    LockKind kind = LockKind::kWrite;  // of the holder's lock
 
     // For kTimedOut, kFull and kNotLeader.
     Error error() const;
@@ -63,19 +63,19 @@ class TxnLocks {
   Timestamp new_age();
   // `done` runs once, perhaps inside this call. A claim
   // replaces the owner's locks in the partition.
-  void acquire(PartitionId partition, txn::LockRequest request, Done done);
+  void acquire(PartitionId partition, LockRequest request, Done done);
   // `is_unused`: the owner has ended without writing them.
-  void release(PartitionId partition, const txn::LockOwner& owner, bool is_unused = false);
+  void release(PartitionId partition, const LockOwner& owner, bool is_unused = false);
   // Releases one lock, named as it was requested.
-  void release(PartitionId partition, const txn::LockOwner& owner, const txn::LockRange& range);
+  void release(PartitionId partition, const LockOwner& owner, const LockRange& range);
   // The client of a slow transaction lives. Reads that wait for its keys go on without a lock.
   // Without ranges it renews the reservation of that age.
-  void renew(PartitionId partition, Timestamp age, const std::vector<txn::LockRange>& ranges);
+  void renew(PartitionId partition, Timestamp age, const std::vector<LockRange>& ranges);
   // The locks of the request end after `terms.lasts` at the latest.
-  void shorten(PartitionId partition, const txn::LockRequest& request);
-  void hold_wide(PartitionId partition, const txn::LockOwner& owner, txn::WideLock lock);
+  void shorten(PartitionId partition, const LockRequest& request);
+  void hold_wide(PartitionId partition, const LockOwner& owner, WideLock lock);
   // The owner's wide lock lasts that much longer at most.
-  void end_wide(PartitionId partition, const txn::LockOwner& owner, Duration after = {});
+  void end_wide(PartitionId partition, const LockOwner& owner, Duration after = {});
   // Serves `txn-lock` and `txn-unlock`.
   void serve(Request&& request, Callback<void(Response&&)> done);
   // Ends the locks and waits at positions that have another leader or another partition now.
@@ -85,9 +85,9 @@ class TxnLocks {
   OpenTransactions::Source open_transactions();
 
   // Null: the partition has no locks and no waiters.
-  const txn::LockTable* table(PartitionId partition) const;
+  const LockTable* table(PartitionId partition) const;
   // Whether an explicit or firm lock blocks the write.
-  bool is_locked(PartitionId partition, txn::LockRequest write);
+  bool is_locked(PartitionId partition, LockRequest write);
 
   bool has_contended_keys() const { return !reads_.empty(now()); }
   // Whether a first attempt's read locks the key, and for how long.
@@ -95,13 +95,13 @@ class TxnLocks {
   Duration read_lock_lasts(std::string_view position) const {
     return reads_.lasts(position, now());
   }
-  Duration read_lock_lasts(std::span<const txn::LockRange> ranges) const {
+  Duration read_lock_lasts(std::span<const LockRange> ranges) const {
     return reads_.lasts(ranges, now());
   }
   // Whether transactions that restart have lately written it under a lock.
   bool has_queue(std::string_view position) const { return queued_.score(position, now()) > 0; }
   // Counts a conflict. If `written` has the key, all of them are contended.
-  void on_conflict(std::string_view key, const std::vector<txn::LockRange>& written = {});
+  void on_conflict(std::string_view key, const std::vector<LockRange>& written = {});
 
   bool has_turns() const { return !turns_.empty(now()); }
   // As in EarnedTurns.
@@ -114,10 +114,10 @@ class TxnLocks {
   void keep_place(std::string_view position, const Turn& turn) {
     turns_.keep_place(position, turn);
   }
-  txn::LockTerms turn_terms(std::string_view position, const Turn& turn) const;
+  LockTerms turn_terms(std::string_view position, const Turn& turn) const;
   void on_read_in_turn(std::string_view position) { turns_.on_read(position, now()); }
   // The exclusive ones. Null: there is one, or there are too many.
-  static Turn::Keys turn_keys(const std::vector<txn::LockRange>& ranges);
+  static Turn::Keys turn_keys(const std::vector<LockRange>& ranges);
   // A conditional write has failed, and earns the turn. It arrived at `received`.
   void on_lost(const std::string& position, Turn turn, Time received);
   // A conditional write has held, and ends the turn at the key.
@@ -135,15 +135,15 @@ class TxnLocks {
   };
 
   Time now() const { return host_.clock->now(); }
-  void mark(const std::vector<txn::LockRange>& written, bool is_queued);
-  void note_wait(const txn::LockTerms& terms, const txn::LockTable::Decision& blocked);
-  void note_holds(txn::LockTable& table);
+  void mark(const std::vector<LockRange>& written, bool is_queued);
+  void note_wait(const LockTerms& terms, const LockTable::Decision& blocked);
+  void note_holds(LockTable& table);
   // The waiters of that kind go on without a lock.
-  void dismiss(txn::LockTable& table, const std::string& position, txn::LockKind kind);
+  void dismiss(LockTable& table, const std::string& position, LockKind kind);
   // Runs `change` on the partition's table, if it has one, and ends the waits that can end.
   void update(PartitionId partition, const auto& change);
   void end_wait(uint64_t number, Outcome outcome);
-  void resolve(txn::LockTable& table);
+  void resolve(LockTable& table);
   // Runs the callbacks of ended requests, which may call this class again.
   void notify();
   void on_timer();
@@ -152,7 +152,7 @@ class TxnLocks {
   Activity& activity_;
   const Leaders leaders_;
   RandomStream random_;
-  std::map<PartitionId, txn::LockTable> tables_;
+  std::map<PartitionId, LockTable> tables_;
   std::map<uint64_t, Waiter> waiters_;
   std::deque<std::pair<Done, Outcome>> ended_;
   bool is_notifying_ = false;

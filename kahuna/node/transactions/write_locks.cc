@@ -48,13 +48,12 @@ std::string key_of_lock(std::string position) {
   return partition::first_key_at(position);
 }
 
-txn::LockRequest lock_request_of(const partition::Command& command, bool ephemeral) {
-  txn::LockRequest request{
-      .terms = {.kind = txn::LockKind::kWrite,
-                .owner = {command.operation.client, command.operation.sequence},
-                .lasts = kWriteLasts,
-                .is_ephemeral = ephemeral}};
-  txn::LockTerms& terms = request.terms;
+LockRequest lock_request_of(const partition::Command& command, bool ephemeral) {
+  LockRequest request{.terms = {.kind = LockKind::kWrite,
+                                .owner = {command.operation.client, command.operation.sequence},
+                                .lasts = kWriteLasts,
+                                .is_ephemeral = ephemeral}};
+  LockTerms& terms = request.terms;
   terms.client = command.operation.client;
   const auto add = [&](std::string_view key, bool exclusive) {
     // A collection's root stands for its pages.

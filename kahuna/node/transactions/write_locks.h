@@ -3,8 +3,8 @@
 
 #include <string>
 
+#include "kahuna/node/lock_table/lock_rules.h"
 #include "kahuna/partition/state/command.h"
-#include "kahuna/txn/lock_rules.h"
 
 namespace kahuna::node {
 
@@ -18,6 +18,6 @@ inline bool is_compare_and_swap(const partition::Command& command) {
 
 // A write without a transaction has no age yet. Without ranges the command meets no lock. The piece
 // of a large transaction holds no locks, so its terms last no time.
-txn::LockRequest lock_request_of(const partition::Command& command, bool ephemeral);
+LockRequest lock_request_of(const partition::Command& command, bool ephemeral);
 
 }  // namespace kahuna::node

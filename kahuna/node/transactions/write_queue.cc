@@ -26,13 +26,13 @@ bool has_failed_conditions(const partition::Reply& reply) {
 
 bool WriteQueue::is_locked(PartitionId partition, const partition::Command& command,
                            bool ephemeral) {
-  const txn::LockTable* table = locks_.table(partition);
+  const LockTable* table = locks_.table(partition);
   return table != nullptr && table->explicit_locks() > 0 &&
          locks_.is_locked(partition, lock_request_of(command, ephemeral));
 }
 
 bool WriteQueue::is_held(PartitionId partition, const std::string& position) const {
-  const txn::LockTable* table = locks_.table(partition);
+  const LockTable* table = locks_.table(partition);
   return table != nullptr && table->covers(position);
 }
 
@@ -40,7 +40,7 @@ bool WriteQueue::concerns(PartitionId partition, const partition::Command& comma
                           bool ephemeral) const {
   const partition::Kind& kind = partition::properties_of(command.kind);
   if (kind.keys == partition::KeyPlace::kInWrites || kind.resolves_intents) return true;
-  const txn::LockTable* table = locks_.table(partition);
+  const LockTable* table = locks_.table(partition);
   return is_compare_and_swap(command) ||
          (table != nullptr &&
           table->covers(lock_position(partition::position_of(command.key), ephemeral)));
@@ -49,7 +49,7 @@ bool WriteQueue::concerns(PartitionId partition, const partition::Command& comma
 void WriteQueue::admit(Write& write, Callback<void(std::optional<Response>)> then) {
   const partition::Kind& kind = partition::properties_of(write.command.kind);
   if (kind.resolves_intents) return admit_resolution(write, std::move(then));
-  txn::LockRequest request = lock_request_of(write.command, write.ephemeral);
+  LockRequest request = lock_request_of(write.command, write.ephemeral);
   if (!write.age) write.age = request.terms.age ? request.terms.age : locks_.new_age();
   request.terms.age = write.age;
   request.until = write.until;
@@ -108,23 +108,22 @@ void WriteQueue::admit_resolution(Write& write, Callback<void(std::optional<Resp
     for (const auto& [client, sequence] : names) locks_.release(id, {client, sequence});
 }
 
-void WriteQueue::await_outcome(Write& write, const txn::LockRequest& request) {
+void WriteQueue::await_outcome(Write& write, const LockRequest& request) {
   // A transaction that cannot claim keeps the locks of its reads for its next attempt.
-  txn::LockRequest kept{.terms = {.kind = txn::LockKind::kRead,
-                                  .owner = txn::automatic_owner(write.age),
-                                  .age = write.age,
-                                  .lasts = txn::kShortLock / 2,
-                                  .validates = true},
-                        .until = write.until};
-  if (const txn::LockTable* table = locks_.table(write.partition); table && !request.terms.restarts)
+  LockRequest kept{.terms = {.kind = LockKind::kRead,
+                             .owner = automatic_owner(write.age),
+                             .age = write.age,
+                             .lasts = kShortLock / 2,
+                             .validates = true},
+                   .until = write.until};
+  if (const LockTable* table = locks_.table(write.partition); table && !request.terms.restarts)
     for (auto& [range, kind] : table->locks_of(kept.terms.owner))
       kept.ranges.push_back(std::move(range));
-  const bool is_plan = txn::is_optimistic(request.terms) && has_conditions(write.command);
+  const bool is_plan = is_optimistic(request.terms) && has_conditions(write.command);
   write.on_reply = [this, &write, request = request, kept = std::move(kept),
                     is_plan](const Result<partition::Reply>& reply) {
     const std::string_view body = reply ? std::string_view(reply->body) : "";
-    if (reply && txn::is_optimistic(request.terms))
-      note_conditions(write, request, *reply, is_plan);
+    if (reply && is_optimistic(request.terms)) note_conditions(write, request, *reply, is_plan);
     if (request.terms.is_prepare && reply && reply->outcome == partition::Outcome::kDone &&
         body.starts_with(static_cast<char>(partition::Verdict::kPrepared)))
       return;
@@ -139,7 +138,7 @@ void WriteQueue::await_outcome(Write& write, const txn::LockRequest& request) {
 }
 
 // A transaction that has lost claims its keys itself. Other losers earn a turn at each key that they write.
-void WriteQueue::note_conditions(const Write& write, const txn::LockRequest& request,
+void WriteQueue::note_conditions(const Write& write, const LockRequest& request,
                                  const partition::Reply& reply, bool is_plan) {
   constexpr size_t kTurnsMax = 16;
   const bool is_plain =
@@ -151,7 +150,7 @@ void WriteQueue::note_conditions(const Write& write, const txn::LockRequest& req
     return;
   const Turn turn{write.age, write.command.operation.client,
                   has_lost ? TxnLocks::turn_keys(request.ranges) : nullptr};
-  for (const txn::LockRange& range : request.ranges) {
+  for (const LockRange& range : request.ranges) {
     if (!range.exclusive) continue;
     if (has_held)
       locks_.on_won(write.partition, range.from);

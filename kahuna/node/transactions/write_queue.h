@@ -29,8 +29,8 @@ class WriteQueue final : public WriteBarrier {
  private:
   void admit_resolution(Write& write, Callback<void(std::optional<Response>)> then);
   // Sets Write::on_reply.
-  void await_outcome(Write& write, const txn::LockRequest& request);
-  void note_conditions(const Write& write, const txn::LockRequest& request,
+  void await_outcome(Write& write, const LockRequest& request);
+  void note_conditions(const Write& write, const LockRequest& request,
                        const partition::Reply& reply, bool is_plan);
   std::optional<Response> refusal_after(const TxnLocks::Outcome& outcome);
 

@@ -6,8 +6,8 @@
 #include "kahuna/gateway/redis/cluster/txn_database.h"
 #include "kahuna/gateway/redis/execution/context.h"
 #include "kahuna/node/client/router_sender.h"
+#include "kahuna/node/lock_table/lock_rules.h"
 #include "kahuna/partition/format/position.h"
-#include "kahuna/txn/lock_rules.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
@@ -52,7 +52,7 @@ Result<bool> claim(Suspend s, ServerContext& context, node::RouterSender& sender
     if (!attempt.is_overtaken() || sender.charge->is_abandoned()) return false;
   }
   const Time now = cluster.host.clock->now();
-  turn.lasts = std::min(txn::kShortLock + (now - turn.began), kClaimMax);
+  turn.lasts = std::min(node::kShortLock + (now - turn.began), kClaimMax);
   if (turn.age && context.port->turns.begin(turn, now)) return true;
   release(cluster, turn);
   return false;
@@ -64,7 +64,7 @@ void on_turn_failed(WatchTurns& turns, Watcher::Failures& failures, Turn& turn, 
   failures.wasted = failures.wasted + (now - turn.since);
   failures.age = turn.age;
   // A slow client may have outlasted its claim, and would block the keys again.
-  if (turn.is_own && ++failures.count < kFailuresMax && failures.wasted < txn::kShortLock) {
+  if (turn.is_own && ++failures.count < kFailuresMax && failures.wasted < node::kShortLock) {
     SOMETIMES(redis_failed_turn_keeps_its_age);
     return;
   }

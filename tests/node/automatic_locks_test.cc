@@ -1,12 +1,12 @@
-// The automatic locks of kahuna/txn/lock_rules.h.
+// The automatic locks of kahuna/node/lock_table/lock_rules.h.
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
 
 #include <algorithm>
 
-#include "kahuna/txn/lock_table.h"
+#include "kahuna/node/lock_table/lock_table.h"
 
-namespace kahuna::txn::automatic_test {
+namespace kahuna::node::automatic_test {
 namespace {
 
 using enum LockKind;
@@ -249,4 +249,4 @@ RC_GTEST_PROP(AutomaticLocksModel, NoCycleForms, ()) {
 }
 
 }  // namespace
-}  // namespace kahuna::txn::automatic_test
+}  // namespace kahuna::node::automatic_test

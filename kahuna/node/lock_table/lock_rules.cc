@@ -1,8 +1,8 @@
-#include "kahuna/txn/lock_rules.h"
+#include "kahuna/node/lock_table/lock_rules.h"
 
 #include "kahuna/partition/format/prefix_ranges.h"
 
-namespace kahuna::txn {
+namespace kahuna::node {
 namespace {
 
 using enum LockVerdict;
@@ -127,4 +127,4 @@ LockVerdict meet_waiter(const LockTerms& request) {
   return request.is_prepare ? kRestart : kWait;
 }
 
-}  // namespace kahuna::txn
+}  // namespace kahuna::node

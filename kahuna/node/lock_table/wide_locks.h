@@ -10,9 +10,9 @@
 #include <string_view>
 #include <vector>
 
-#include "kahuna/txn/lock_rules.h"
+#include "kahuna/node/lock_table/lock_rules.h"
 
-namespace kahuna::txn {
+namespace kahuna::node {
 
 inline constexpr Duration kBarrierLasts = Duration::millis(500);
 
@@ -64,4 +64,4 @@ class WideLocks {
   Time barriers_until_ = Time::max();  // WL1
 };
 
-}  // namespace kahuna::txn
+}  // namespace kahuna::node

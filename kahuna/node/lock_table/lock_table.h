@@ -19,10 +19,10 @@
 #include <utility>
 #include <vector>
 
-#include "kahuna/txn/lock_rules.h"
-#include "kahuna/txn/wide_locks.h"
+#include "kahuna/node/lock_table/lock_rules.h"
+#include "kahuna/node/lock_table/wide_locks.h"
 
-namespace kahuna::txn {
+namespace kahuna::node {
 
 class LockTable {
  public:
@@ -167,4 +167,4 @@ class LockTable {
   Time next_expiry_ = Time::max();
 };
 
-}  // namespace kahuna::txn
+}  // namespace kahuna::node

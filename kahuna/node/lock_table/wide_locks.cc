@@ -1,4 +1,4 @@
-#include "kahuna/txn/wide_locks.h"
+#include "kahuna/node/lock_table/wide_locks.h"
 
 #include <algorithm>
 #include <ranges>
@@ -7,7 +7,7 @@
 #include "runtime/check.h"
 #include "runtime/hash.h"
 
-namespace kahuna::txn {
+namespace kahuna::node {
 
 void PositionSet::add(std::string_view from, std::string_view to) {
   constexpr size_t kRangesMax = 64;  // the last one covers all further ones
@@ -79,4 +79,4 @@ bool WideLocks::expire(Time now) {
   return std::erase_if(locks_, [now](const auto& each) { return each.second.until <= now; }) > 0;
 }
 
-}  // namespace kahuna::txn
+}  // namespace kahuna::node

@@ -1,4 +1,4 @@
-#include "kahuna/txn/lock_table.h"
+#include "kahuna/node/lock_table/lock_table.h"
 
 #include <algorithm>
 #include <utility>
@@ -7,7 +7,7 @@
 #include "runtime/check.h"
 #include "runtime/probe.h"
 
-namespace kahuna::txn {
+namespace kahuna::node {
 namespace {
 
 bool is_explicit(LockKind kind) {
@@ -508,4 +508,4 @@ std::vector<LockTable::Holder> LockTable::holders() const {
   return all;
 }
 
-}  // namespace kahuna::txn
+}  // namespace kahuna::node

@@ -27,7 +27,7 @@
 #include "runtime/ids.h"
 #include "runtime/time.h"
 
-namespace kahuna::txn {
+namespace kahuna::node {
 
 inline constexpr Duration kShortLock = Duration::millis(250);
 
@@ -120,4 +120,4 @@ bool is_spared(const LockTerms& request, std::string_view to);
 // For a free key that an older request waits for, together with another one.
 LockVerdict meet_waiter(const LockTerms& request);
 
-}  // namespace kahuna::txn
+}  // namespace kahuna::node

@@ -1,4 +1,4 @@
-#include "kahuna/txn/lock_table.h"
+#include "kahuna/node/lock_table/lock_table.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck.h>
@@ -7,7 +7,7 @@
 
 #include "kahuna/partition/format/prefix_ranges.h"
 
-namespace kahuna::txn {
+namespace kahuna::node {
 namespace {
 
 using namespace literals;
@@ -424,4 +424,4 @@ TEST(LockTableModel, NeverDeadlocks) {
 }
 
 }  // namespace
-}  // namespace kahuna::txn
+}  // namespace kahuna::node
