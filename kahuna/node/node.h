@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/node/lock_table/transaction_wait.h"
 #include "kahuna/node/options.h"
 #include "kahuna/node/replica/state/observer.h"
 
@@ -57,6 +58,7 @@ class Node {
   // The sizes of the tables that hold work for clients. Each returns to 0 on a node without clients.
   virtual std::vector<std::pair<std::string_view, size_t>> open_work() const = 0;
   // With more than one loop, what follows is for observers that share the thread of all loops.
+  virtual void add_waits(std::vector<TransactionWait>& waits) const = 0;
   // Partitions hosted, ascending. A replica that has left (Observer::on_vacated) is not listed, and is still found.
   virtual std::vector<PartitionId> partitions() const = 0;
   virtual const raft::Replica* replica(PartitionId id) const = 0;

@@ -84,6 +84,10 @@ class NodeImpl final : public Node,
   uint64_t boot() const override { return identity_ ? identity_->boot().number : 0; }
   Address address() const override { return listener_ ? listener_->address() : Address(); }
   std::vector<std::pair<std::string_view, size_t>> open_work() const override;
+  void add_waits(std::vector<TransactionWait>& waits) const override {
+    assembly_.add_waits(waits);
+    other_loops_.add_waits(waits);
+  }
   std::vector<PartitionId> partitions() const override { return shards_.ids(); }
   const raft::Replica* replica(PartitionId id) const override { return shards_.replica(id); }
   const partition::StateMachine* state(PartitionId id) const override { return shards_.state(id); }

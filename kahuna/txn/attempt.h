@@ -74,7 +74,7 @@ struct CommitAs {
   bool in_pieces = false;  // even a small one, so that no later write shares its version
 };
 
-// Automatic locks (kahuna/node/transactions/README.md), by positions. A single key has no end.
+// Automatic locks (docs/internals/transactions.md), by positions. A single key has no end.
 struct ClaimState {
   bool exclusive = false, held = false;
 };

@@ -1,4 +1,4 @@
-// The steps of an Attempt that take locks (kahuna/node/transactions/README.md).
+// The steps of an Attempt that take locks (docs/internals/transactions.md).
 #include "kahuna/txn/attempt_state.h"
 #include "kahuna/txn/ephemeral_locks.h"
 
@@ -40,9 +40,11 @@ void Attempt::State::on_locked() {
 // --- reads that queue ---
 
 void Attempt::State::send_read(Request request, Callback<void(Result<Reply>)> done) {
-  // A read with an age aborts younger transactions. Only explicit locks and reservations need
-  // that against deadlock.
-  if ((!takes_automatic_locks() && !options.read_only) || earlier_.is_reserved) request.age = age_;
+  // A read with an age aborts younger transactions, which may be waiting for the locks of this one.
+  const bool holds_others =
+      claims.held() > 0 && !claims.holds({partition::position_of(request.key), {}});
+  if ((!takes_automatic_locks() && !options.read_only) || earlier_.is_reserved || holds_others)
+    request.age = age_;
   if (!options.queues) return sender.ask(std::move(request), std::move(done));
   std::optional<std::set<Range>> earlier = add_queue(request);
   ++reads_open_;

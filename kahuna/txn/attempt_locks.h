@@ -44,7 +44,7 @@ class ExplicitLocks {
   std::map<Range, std::string> ranges_;      // each with a key of its bucket
 };
 
-// The automatic locks (kahuna/node/transactions/README.md) that it wants or holds.
+// The automatic locks (docs/internals/transactions.md) that it wants or holds.
 class AttemptClaims {
  public:
   AttemptClaims(RequestSender& sender, const TransactionOptions& options, ClaimSet claims)

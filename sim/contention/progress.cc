@@ -57,23 +57,6 @@ Violation check_request(const Round& round, const Request& request) {
                       request);
 }
 
-// Loops of compare-and-swap share their turns, so the fastest one may win every time.
-bool races_only_loops(const Round& round, const Request& loser) {
-  const auto is_swap = [](const Request& each) {
-    return each.kind == "plan" || each.kind == "put";
-  };
-  const auto is_rival = [&](const Request& each) {
-    return std::ranges::any_of(loser.keys, [&](size_t key) { return each.adds.contains(key); });
-  };
-  bool has_rival = false;
-  for (const Request& request : round.requests) {
-    if (!is_rival(request)) continue;
-    if (!is_swap(request)) return false;
-    has_rival = true;
-  }
-  return has_rival && is_swap(loser);
-}
-
 Violation check_shares(const Round& round) {
   constexpr size_t kShareDivisor = 10;
   struct Writer {
@@ -100,7 +83,7 @@ Violation check_shares(const Round& round) {
       successes += other.successes;
     }
     const size_t average = successes / std::max<size_t>(rivals, 1);
-    if (writer.successes < average / kShareDivisor && !races_only_loops(round, *writer.last))
+    if (writer.successes < average / kShareDivisor)
       return with_witness(fmt::format("client {} has {} successes and {} conflicts, and the "
                                       "average writer of its keys has {}",
                                       client, writer.successes, writer.losses, average),

@@ -488,6 +488,8 @@ class Run {
       if (const Judgement errors = check_availability(state_.history, *report_.healthy);
           errors.finding == Finding::kViolation)
         return verdict(Verdict::kFail, errors.kind, errors.text);
+    if (const auto wait = report_.healthy ? cluster_->observers.waits().check(*report_.healthy) : std::nullopt)
+      return verdict(Verdict::kFail, "waits", *wait);
     if (found.finding != Finding::kOk)
       return verdict(found.finding == Finding::kViolation ? Verdict::kFail : Verdict::kUnknown,
                      found.kind, found.text);

@@ -1,4 +1,4 @@
-// Scenarios of ephemeral stores that pass from leader to leader, between nodes that are far apart.
+// Scenarios of what passes from one leader's memory to the next: ephemeral stores, and the waiters of locks.
 #include <fmt/core.h>
 
 #include <memory>
@@ -108,6 +108,51 @@ void locks_outlive_a_crash_on_the_way(Stage& s) {
   s.must("the loss is reported", has_reported_a_loss(s, "locks, but not its keys"));
 }
 
+// The next leader gets an unlock and a newcomer before the waiters know of it.
+void hand_over_under_waiters(Stage& s, bool is_ephemeral) {
+  OwnClients clients(s, {0, 1, 2}, is_ephemeral);
+  const auto holders = std::make_shared<std::string>();
+  const auto unlock = [](Suspend fiber, client::Client& client, const std::string& owner) {
+    return await<Result<bool>>(
+        fiber, [&](auto done) { client::unlock(client, "job", owner, std::move(done)); });
+  };
+  const auto take = [&](size_t node, const std::string& owner) {
+    clients.start(node, [=](Suspend fiber, Host&, client::Client& client) -> Result<std::string> {
+      for (client::Grant grant; !grant.granted;) {
+        ASSIGN_OR_RETURN(grant, await<Result<client::Grant>>(fiber, [&](auto done) {
+                           client::acquire_lock(client, "job",
+                                                {.owner = owner, .ttl = 60_s, .wait = 60_s},
+                                                std::move(done));
+                         }));
+      }
+      *holders += owner;
+      if (owner != "a") RETURN_IF_ERROR(unlock(fiber, client, owner));
+      return std::string();
+    });
+  };
+  for (size_t place = 0; place < 7; ++place) {
+    take(s.random().below(3), std::string(1, "abcdefg"[place]));
+    s.run(1_s);
+  }
+  const size_t next = s.others(s.settle())[s.random().below(2)];
+  s.hand_over(1, next);
+  s.until("the next leader begins", [&] { return s.leads(next); });
+  take(next, "z");
+  clients.start(next, [=](Suspend fiber, Host&, client::Client& client) -> Result<std::string> {
+    RETURN_IF_ERROR(unlock(fiber, client, "a"));
+    return std::string();
+  });
+  s.must("all get the lock", [&] { return holders->size() == 8; });
+  s.must("the waiters keep their order: " + *holders, *holders == "abcdefgz");
+  s.run(1_s);
+}
+
+void waiters_keep_their_order(Stage& s) {
+  s.stop_clients();
+  s.settle(kMeta);
+  for (const bool is_ephemeral : {false, true}) hand_over_under_waiters(s, is_ephemeral);
+}
+
 constexpr std::string_view kSpec =
     "rate=1,slow-disk-after-ms=0,value-bytes-max=60000,append-bytes-max=262144,"
     "inflight-bytes-max=4194304,log-bytes-max=1073741824,disk.kind=fast,disk.tail_per_million=0,"
@@ -120,6 +165,8 @@ constexpr Scenario kEphemeralScenarios[] = {
     {"ephemeral-locks-first",
      "ephemeral locks outlive a leader that crashes while it passes on its keys", kSpec, "",
      locks_outlive_a_crash_on_the_way},
+    {"lock-hand-over", "the waiters of a lock keep their order when its leader moves", kSpec, "",
+     waiters_keep_their_order},
 };
 
 }  // namespace

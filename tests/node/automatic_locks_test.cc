@@ -11,21 +11,27 @@ namespace {
 
 using enum LockKind;
 using enum LockVerdict;
+constexpr LockKind kClaim = kAutomatic;
 constexpr Time kStart = Time::from_nanos(1'000'000'000);
 
 // Each letter is a key.
 LockRequest request_for(LockKind kind, uint64_t age, std::string_view keys, uint32_t depth = 0) {
   LockRequest request{
       {.kind = kind,
-       .owner = is_automatic(kind) ? automatic_owner(Timestamp(age)) : LockOwner{age, 1},
+       .owner = kind == kAutomatic ? automatic_owner(Timestamp(age)) : LockOwner{age, 1},
        .age = Timestamp(age),
        .depth = depth}};
   for (const char key : keys) request.ranges.push_back({std::string(1, key)});
   return request;
 }
+LockRequest read_of(uint64_t age, std::string_view key, uint32_t depth = 0) {
+  LockRequest request = request_for(kAutomatic, age, key, depth);
+  request.terms.restarts = true;
+  return request;
+}
 LockRequest prepare_of(uint64_t age, std::string_view keys, bool restarts = true) {
   LockRequest request = request_for(kWrite, age, keys);
-  request.terms.is_prepare = request.terms.validates = request.terms.may_wound = true;
+  request.terms.is_prepare = request.terms.validates = true;
   request.terms.restarts = restarts;
   return request;
 }
@@ -45,8 +51,8 @@ using Ages = std::vector<uint64_t>;
 
 TEST(AutomaticLocks, PrepareHoldsItsKeysUntilItIsResolved) {
   LockTable table;
-  EXPECT_EQ(enter(table, request_for(kRead, 5, "a")), kPass);
-  EXPECT_EQ(enter(table, request_for(kRead, 9, "a")), kWait);
+  EXPECT_EQ(enter(table, read_of(5, "a")), kPass);
+  EXPECT_EQ(enter(table, read_of(9, "a")), kWait);
   EXPECT_EQ(enter(table, request_for(kWrite, 7, "a")), kWait);
   EXPECT_EQ(enter(table, request_for(kWrite, 11, "a")), kWait);
   EXPECT_EQ(enter(table, prepare_of(5, "a")), kPass);
@@ -54,42 +60,28 @@ TEST(AutomaticLocks, PrepareHoldsItsKeysUntilItIsResolved) {
   EXPECT_EQ(after_release(table, {5, 1}), (Ages{7, 9}));
 }
 
-// The holder of "a" may wait for the transaction of age 5 in another partition.
-TEST(AutomaticLocks, AWaiterKeepsNoKeyFromALockThatIsOlderThanItsBlocker) {
-  for (const LockRequest& holder : {request_for(kExplicit, 7, "a"), prepare_of(7, "a", false)}) {
-    LockTable table;
-    EXPECT_EQ(enter(table, holder), kPass);
-    EXPECT_EQ(enter(table, request_for(kClaim, 2, "ab")), kWait);
-    EXPECT_EQ(enter(table, request_for(kClaim, 3, "bc")), kWait);
-    EXPECT_EQ(table.check(request_for(kExplicit, 9, "b"), kStart).verdict, kWait);
-    EXPECT_EQ(table.check(request_for(kExplicit, 5, "b"), kStart).verdict, kPass);
-    EXPECT_EQ(table.check(request_for(kExplicit, 5, "c"), kStart).verdict, kPass);
-    EXPECT_EQ(table.check(request_for(kExplicit, 7, "c"), kStart).verdict, kPass) << "the holder";
-  }
-}
-
-TEST(AutomaticLocks, TurnsThatHaveWaitedGoOneByOne) {
-  const auto turn = [](uint64_t age) {
-    LockRequest request = request_for(kTurn, age, "a");
-    request.terms.owner = kTurnOwner;
-    return request;
-  };
+TEST(AutomaticLocks, AWriteRanksAsTheTurnOfItsClient) {
   LockTable table;
-  EXPECT_EQ(enter(table, request_for(kClaim, 5, "a")), kPass);
-  EXPECT_EQ(enter(table, turn(6)), kWait);
-  EXPECT_EQ(enter(table, turn(7)), kWait);
-  EXPECT_EQ(after_release(table, automatic_owner(Timestamp(5))), Ages{6});
-  EXPECT_EQ(enter(table, turn(8)), kPass) << "it may be the holder's next read";
-  EXPECT_EQ(after_release(table, kTurnOwner), Ages{7});
+  LockRequest turn = request_for(kAutomatic, 6, "ab"), write = request_for(kWrite, 9, "a");
+  turn.terms.is_turn = write.terms.validates = true;
+  turn.terms.client = 1;
+  EXPECT_EQ(enter(table, turn), kPass);
+  EXPECT_EQ(enter(table, request_for(kClaim, 7, "b")), kWait);
+  write.terms.client = 2;
+  EXPECT_FALSE(table.rank_of(write));
+  write.terms.client = 1;
+  write.terms.rank = table.rank_of(write);
+  EXPECT_EQ(enter(table, write), kPass);
+  table.end_turn(write);
+  EXPECT_EQ(after_release(table, {}), Ages{7});
 }
 
-// The older one may wait for a claim, which may wait for the younger one's other prepare.
-TEST(AutomaticLocks, RestartingPrepareDoesNotWaitForAnOptimisticOne) {
+TEST(AutomaticLocks, RestartingPrepareDoesNotWaitForAnOlderOne) {
   LockTable table;
   enter(table, prepare_of(2, "a", /*restarts=*/false));
   enter(table, prepare_of(3, "b"));
   EXPECT_EQ(enter(table, prepare_of(4, "a")), kRestart);
-  EXPECT_EQ(enter(table, prepare_of(5, "b")), kWait);
+  EXPECT_EQ(enter(table, prepare_of(5, "b")), kRestart);
 }
 
 TEST(AutomaticLocks, YoungerReservationsDoNotStarveAPlainWrite) {
@@ -131,19 +123,19 @@ TEST(AutomaticLocks, ARenewedReservationLastsItsTimeAgainUpToItsLimit) {
 
 TEST(AutomaticLocks, FreeKeyIsKeptForAnOlderWaiter) {
   LockTable table;
-  enter(table, request_for(kRead, 1, "a"));
+  enter(table, read_of(1, "a"));
   EXPECT_EQ(enter(table, request_for(kWrite, 2, "ab")), kWait);
-  EXPECT_EQ(enter(table, request_for(kRead, 3, "b")), kWait);
-  EXPECT_EQ(enter(table, request_for(kRead, 1, "b", 1)), kPass);
+  EXPECT_EQ(enter(table, read_of(3, "b")), kWait);
+  EXPECT_EQ(enter(table, read_of(1, "b", 1)), kPass);
   EXPECT_EQ(after_release(table, automatic_owner(Timestamp(1))), (Ages{2, 3}));
 }
 
 TEST(AutomaticLocks, ReadsInOneOrderWaitAndOthersRestart) {
   LockTable table;
-  enter(table, request_for(kRead, 1, "a"));
-  enter(table, request_for(kRead, 1, "x", 1));
-  EXPECT_EQ(enter(table, request_for(kRead, 2, "x", 1)), kWait);
-  EXPECT_EQ(enter(table, request_for(kRead, 3, "a", 1)), kRestart);
+  enter(table, read_of(1, "a"));
+  enter(table, read_of(1, "x", 1));
+  EXPECT_EQ(enter(table, read_of(2, "x", 1)), kWait);
+  EXPECT_EQ(enter(table, read_of(3, "a", 1)), kRestart);
 }
 
 TEST(AutomaticLocks, RefuseOnlyTransactionsThatRestart) {
@@ -151,22 +143,24 @@ TEST(AutomaticLocks, RefuseOnlyTransactionsThatRestart) {
   enter(table, request_for(kClaim, 1, "abc"));
   EXPECT_EQ(enter(table, prepare_of(2, "a")), kRestart);
   EXPECT_EQ(enter(table, prepare_of(3, "b", /*restarts=*/false)), kWait);
-  EXPECT_EQ(enter(table, request_for(kFirm, 4, "c")), kPreempt);
+  LockRequest firm = request_for(kFirm, 4, "c");
+  firm.terms.no_wait = true;
+  EXPECT_EQ(enter(table, firm), kPreempt);
 }
 
-TEST(AutomaticLocks, DoNotKeepAnExplicitLockFromAYoungerIntent) {
+TEST(AutomaticLocks, AnExplicitLockWaitsOnlyForOlderWaiters) {
   LockTable table;
-  enter(table, prepare_of(3, "a", /*restarts=*/false));
-  EXPECT_EQ(enter(table, request_for(kClaim, 1, "a")), kWait);
+  enter(table, prepare_of(3, "a"));
+  EXPECT_EQ(enter(table, request_for(kClaim, 2, "a")), kWait);
   EXPECT_EQ(enter(table, request_for(kExplicit, 4, "a")), kWait);
-  EXPECT_EQ(enter(table, request_for(kExplicit, 2, "a")), kPass);
+  EXPECT_EQ(enter(table, request_for(kExplicit, 1, "a")), kPass);
 }
 
 TEST(AutomaticLocks, WaitOnlyBrieflyForAnExplicitLock) {
   LockTable table;
   enter(table, request_for(kExplicit, 1, "a"));
   EXPECT_EQ(enter(table, request_for(kWrite, 2, "ab")), kWait);
-  EXPECT_EQ(enter(table, request_for(kRead, 3, "a")), kWait);
+  EXPECT_EQ(enter(table, read_of(3, "a")), kWait);
   EXPECT_EQ(enter(table, request_for(kWrite, 4, "b")), kWait);
   ASSERT_EQ(table.next_expiry(), kStart + kShortLock);
   table.expire(kStart + kShortLock);
@@ -222,7 +216,7 @@ class Cluster {
     } else if (its.read < its.keys.size()) {
       const uint32_t depth = its.read + (its.claimed > 0 ? kLastClaimDepth : 0);
       const std::string key = its.keys.substr(its.read++, 1);
-      note(age, enter(tables_[partition_of(key[0])], request_for(kRead, age, key, depth)));
+      note(age, enter(tables_[partition_of(key[0])], read_of(age, key, depth)));
     } else {
       commit(age);
     }

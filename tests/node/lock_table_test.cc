@@ -24,13 +24,14 @@ LockRequest plain_write(std::string from, std::string to) {
 }
 // The commit of that transaction.
 LockRequest as_write(LockRequest request) {
-  request.terms.may_wound = std::exchange(request.terms.kind, LockKind::kWrite) != LockKind::kWrite;
+  request.terms.kind = LockKind::kWrite;
   request.terms.session = request.terms.owner;
   request.ranges[0].exclusive = true;
   return request;
 }
 LockRequest firm(LockRequest lock_request) {
   lock_request.terms.kind = LockKind::kFirm;
+  lock_request.terms.no_wait = true;
   return lock_request;
 }
 std::vector<uint64_t> granted_in(const LockTable::Ended& ended) {
@@ -75,7 +76,7 @@ TEST_F(LockTableTest, TheClaimOfAPrefixDelaysOnlyTheWritersOfItsNames) {
     const auto [from, to] = partition::prefix_range(prefix, of_redis);
     const Timestamp its(age);
     return lock(
-        {{.kind = LockKind::kClaim, .owner = automatic_owner(its), .age = its}, {{from, to}}});
+        {{.kind = LockKind::kAutomatic, .owner = automatic_owner(its), .age = its}, {{from, to}}});
   };
   const auto write = [](std::string_view key, bool is_of_other_protocol) {
     LockRequest request = plain_write(partition::position_of(key), "");
@@ -95,91 +96,78 @@ TEST_F(LockTableTest, TheClaimOfAPrefixDelaysOnlyTheWritersOfItsNames) {
   EXPECT_TRUE(lock(write("__kahuna:~db1:room", false)));
 }
 
-TEST_F(LockTableTest, TheWriteOfASessionWaitsForTheClaimThatTookItsLock) {
-  LockRequest claim = lock_request(10, "a", "");
-  claim.terms = {.kind = LockKind::kClaim,
-                 .owner = automatic_owner(Timestamp(10)),
-                 .age = Timestamp(10),
-                 .has_locks = true};
-  ASSERT_TRUE(lock(lock_request(20, "a", "")));
-  ASSERT_TRUE(lock(claim));
-  EXPECT_FALSE(may_write(lock_request(20, "a", "")));
-  // An old lock stays beside the claim, and its session commits.
-  ASSERT_TRUE(lock(lock_request(30, "b", "")));
-  claim.ranges[0].from = "b";
-  ASSERT_TRUE(lock(claim, kShortLock));
-  EXPECT_TRUE(may_write(lock_request(30, "b", ""), kShortLock));
-}
-
-TEST_F(LockTableTest, AnOlderCommitPassesAClaimThatHasLaterPartitions) {
-  LockRequest commit = plain_write("a", "");
-  commit.terms.restarts = commit.terms.validates = commit.terms.may_wound = true;
-  commit.terms.age = Timestamp(5);
-  LockRequest claim = lock_request(10, "a", "");
-  claim.terms = {
-      .kind = LockKind::kClaim, .owner = automatic_owner(Timestamp(10)), .age = Timestamp(10)};
-  ASSERT_TRUE(lock(claim));
-  EXPECT_EQ(table_.check(commit, kNow).verdict, LockVerdict::kPass);
-  claim.ranges[0].from = commit.ranges[0].from = "b";
-  claim.terms.depth = kLastClaimDepth;
-  ASSERT_TRUE(lock(claim));
-  EXPECT_EQ(table_.check(commit, kNow).verdict, LockVerdict::kWait);
-}
-
 LockRequest claim_of(uint64_t age, std::string position) {
-  return {
-      {.kind = LockKind::kClaim, .owner = automatic_owner(Timestamp(age)), .age = Timestamp(age)},
-      {{std::move(position)}}};
+  return {{.kind = LockKind::kAutomatic,
+           .owner = automatic_owner(Timestamp(age)),
+           .age = Timestamp(age)},
+          {{std::move(position)}}};
 }
 LockRequest prepare_of(uint64_t age, std::string position, bool restarts) {
   return {{.kind = LockKind::kWrite,
            .owner = {.client = age, .session = 2},
            .age = Timestamp(age),
-           .may_wound = true,
-           .validates = true,
            .restarts = restarts,
+           .validates = true,
            .is_prepare = true},
           {{std::move(position)}}};
 }
 
-// The holder of the claim may be waiting for another intent of that transaction.
-TEST_F(LockTableTest, AnOptimisticPrepareWaitsForAClaimOnlyBriefly) {
+TEST_F(LockTableTest, TheWriteOfASessionWaitsForAnOlderClaimThatHasPassedItsLock) {
+  ASSERT_TRUE(lock(lock_request(20, "a", "")));
   ASSERT_TRUE(lock(claim_of(10, "a")));
-  LockRequest blind = prepare_of(30, "a", /*restarts=*/false);
-  blind.terms.validates = false;
-  wait(1, prepare_of(20, "a", /*restarts=*/false));
-  wait(2, blind);
-  table_.expire(kNow + kShortLock);
-  const LockTable::Ended ended = table_.resolve(kNow + kShortLock);
-  ASSERT_EQ(ended.size(), 1U);
-  EXPECT_EQ(ended[0].first, 1U);
-  EXPECT_EQ(ended[0].second.verdict, LockVerdict::kRestart);
-}
-
-TEST_F(LockTableTest, ASessionThatHasLostItsLockWaitsForAClaimOnlyBriefly) {
-  ASSERT_TRUE(lock(claim_of(10, "a")));
-  LockRequest prepare = prepare_of(20, "a", /*restarts=*/false);
-  prepare.terms.session = {.client = 20, .session = 1};
-  EXPECT_EQ(table_.check(prepare, kNow).verdict, LockVerdict::kWait);
-  EXPECT_EQ(table_.check(prepare, kNow + kShortLock).verdict, LockVerdict::kRestart);
-}
-
-TEST_F(LockTableTest, OnlySpeculativeClaimsAreShortenedWhileTheyWait) {
-  ASSERT_TRUE(lock(claim_of(10, "a")));
-  LockRequest reader = claim_of(20, "a");
-  reader.terms.is_speculative = true;
-  wait(1, reader);
-  wait(2, claim_of(30, "a"));
-  wait(3, claim_of(40, "a"));
-  table_.shorten_waiters("a", 10_ms);
+  EXPECT_FALSE(may_write(lock_request(20, "a", "")));
   table_.release(automatic_owner(Timestamp(10)));
-  EXPECT_EQ(resolve(), Numbers{1});
-  EXPECT_EQ(resolve(10_ms), Numbers{2});
-  EXPECT_EQ(resolve(20_ms), Numbers{});
+  EXPECT_FALSE(lock(lock_request(30, "a", ""))) << "the session has kept its place";
+  EXPECT_TRUE(may_write(lock_request(20, "a", "")));
+}
+
+// The claim's write would wait for the firm lock.
+TEST_F(LockTableTest, TheWriteUnderAFirmLockPassesAnOlderClaim) {
+  ASSERT_TRUE(lock(firm(lock_request(20, "a", ""))));
+  ASSERT_TRUE(lock(claim_of(10, "a")));
+  LockRequest write = as_write(lock_request(20, "a", ""));
+  write.terms.rank = table_.rank_of(write);
+  EXPECT_TRUE(lock(write));
+}
+
+TEST_F(LockTableTest, AnOlderCommitEndsAYoungerClaimAtOnce) {
+  ASSERT_TRUE(lock(claim_of(10, "a")));
+  LockRequest commit = plain_write("a", "");
+  commit.terms.age = Timestamp(5);
+  EXPECT_TRUE(lock(commit));
+  EXPECT_TRUE(table_.empty());
+}
+
+TEST_F(LockTableTest, AnOlderClaimWaitsOnlyForTheGrace) {
+  ASSERT_TRUE(lock(claim_of(20, "a")));
+  wait(1, claim_of(10, "a"));
+  wait(2, claim_of(30, "a"));
+  EXPECT_EQ(resolve(kShortLock - 1_ms), Numbers{});
+  EXPECT_EQ(resolve(kShortLock), Numbers{1});
+  table_.release(automatic_owner(Timestamp(10)));
+  EXPECT_EQ(resolve(kShortLock), Numbers{}) << "the passed lock keeps its place";
+}
+
+TEST_F(LockTableTest, TheCommitOfTheYoungerHolderDoesNotProlongTheGrace) {
+  ASSERT_TRUE(lock(claim_of(20, "a")));
+  wait(1, claim_of(10, "a"));
+  ASSERT_TRUE(lock(prepare_of(20, "a", /*restarts=*/true), 200_ms));
+  EXPECT_EQ(resolve(200_ms), Numbers{});
+  EXPECT_EQ(resolve(kShortLock), Numbers{1});
+}
+
+// Its other prepare may be waiting for the older transaction.
+TEST_F(LockTableTest, APrepareThatMayWaitHasNoGrace) {
+  ASSERT_TRUE(lock(prepare_of(20, "a", /*restarts=*/false)));
+  EXPECT_TRUE(lock(claim_of(10, "a")));
+  LockRequest in_turn = prepare_of(20, "b", /*restarts=*/false);
+  in_turn.terms.rank = Timestamp(5);
+  ASSERT_TRUE(lock(in_turn));
+  EXPECT_FALSE(lock(claim_of(10, "b")));
 }
 
 // Two transactions would otherwise restart each other for as long as the explicit lock lasts.
-TEST_F(LockTableTest, AClaimRestartsNoPrepareThatWaitsForAnOldExplicitLock) {
+TEST_F(LockTableTest, AYoungerClaimRestartsNoPrepareThatWaitsForAnOldExplicitLock) {
   const Time later = kNow + kShortLock;
   ASSERT_TRUE(lock(lock_request(10, "a", "")));
   const LockRequest prepare = prepare_of(20, "a", /*restarts=*/true);
@@ -187,36 +175,51 @@ TEST_F(LockTableTest, AClaimRestartsNoPrepareThatWaitsForAnOldExplicitLock) {
   ASSERT_TRUE(lock(claim_of(30, "a"), kShortLock));
   EXPECT_TRUE(table_.resolve(later).empty());
   table_.release(lock_request(10, "a", "").terms.owner);
-  const LockTable::Ended ended = table_.resolve(later);
-  ASSERT_EQ(ended.size(), 1U);
-  EXPECT_EQ(ended[0].second.verdict, LockVerdict::kRestart);
+  EXPECT_EQ(resolve(kShortLock), Numbers{1});
 }
 
-// LR8: a client would run a committed transaction again after such a conflict.
-TEST(LockRules, NoLockRestartsAWriteThatIsNoPrepare) {
-  constexpr uint32_t kFlags = 13;
-  for (uint8_t kind = 0; kind <= static_cast<uint8_t>(LockKind::kWrite); ++kind) {
-    for (uint32_t flags = 0; flags < 1U << kFlags; ++flags) {
-      const auto has = [flags](uint32_t bit) { return ((flags >> bit) & 1U) != 0; };
-      const LockTerms write{.kind = LockKind::kWrite,
-                            .age = Timestamp(has(0) ? 5 : 15),
-                            .session = {1, has(1) ? 1U : 0U},
-                            .may_wound = has(2),
-                            .validates = has(3),
-                            .restarts = has(4),
-                            .is_piece = has(5)};
-      const LockTerms held{.kind = LockKind{kind},
-                           .age = Timestamp(10),
-                           .depth = has(6) ? kLastClaimDepth : 0,
-                           .yields = has(7),
-                           .validates = has(8),
-                           .restarts = has(9),
-                           .is_prepare = has(10)};
-      ASSERT_NE(meet_lock(write, has(11), held, has(12)), LockVerdict::kRestart)
-          << "kind " << int{kind} << ", flags " << flags;
-      ASSERT_NE(meet_waiter(write), LockVerdict::kRestart) << "flags " << flags;
-    }
+// Calls check(request, exclusive, held, is_old) for all pairs with these ages.
+void for_all_pairs(uint64_t age, uint64_t held_age, const auto& check) {
+  constexpr uint32_t kFlags = 17;
+  for (uint32_t flags = 0; flags < 1U << kFlags; ++flags) {
+    const auto has = [flags](uint32_t bit) { return ((flags >> bit) & 1U) != 0; };
+    const auto kind = LockKind(flags & 3U), held_kind = LockKind((flags >> 2U) & 3U);
+    const bool is_write = kind == LockKind::kWrite;
+    check(LockTerms{.kind = kind,
+                    .age = Timestamp(age),
+                    .no_wait = has(4),
+                    .restarts = has(5),
+                    .depth = kind == LockKind::kAutomatic && has(6) ? 1U : 0U,
+                    .validates = has(7),
+                    .is_prepare = is_write && has(8),
+                    .is_piece = is_write && has(9)},
+          has(10),
+          LockTerms{.kind = held_kind,
+                    .age = Timestamp(held_age),
+                    .restarts = has(11),
+                    .yields = is_explicit(held_kind) && has(12),
+                    .depth = has(13) ? kLastClaimDepth : 0,
+                    .rank = Timestamp(has(14) ? 1 : 0),
+                    .is_prepare = has(15)},
+          has(16));
   }
+}
+
+// LR4: a client would run a committed transaction again after such a conflict.
+TEST(LockRules, NoLockRestartsAWriteThatIsNoPrepare) {
+  for (const uint64_t age : {5, 15})
+    for_all_pairs(age, 10, [](const auto& request, bool exclusive, const auto& held, bool is_old) {
+      if (request.kind != LockKind::kWrite || request.is_prepare) return;
+      ASSERT_NE(meet_lock(request, exclusive, held, is_old), LockVerdict::kRestart);
+      ASSERT_NE(meet_waiter(request), LockVerdict::kRestart);
+    });
+}
+
+TEST(LockRules, AfterTheGraceOnlyAFirmLockStopsAnOlderRequest) {
+  for_all_pairs(5, 10, [](const auto& request, bool exclusive, const auto& held, bool is_old) {
+    if (!is_old || request.kind == LockKind::kFirm || held.kind == LockKind::kFirm) return;
+    ASSERT_LT(meet_lock(request, exclusive, held, is_old), LockVerdict::kWait);
+  });
 }
 
 TEST_F(LockTableTest, OwnLocksDoNotBlockATransaction) {
@@ -294,9 +297,10 @@ TEST_F(LockTableTest, SharedOnesAreGrantedTogether) {
   EXPECT_TRUE(lock(lock_request(10, "a", "b")));
   wait(1, lock_request(40, "a", "b", false));
   wait(2, lock_request(20, "a", "b", false));
-  wait(3, lock_request(30, "a", "b"));
+  wait(3, lock_request(50, "a", "b"));
+  wait(4, lock_request(60, "a", "b", false));
   table_.release(lock_request(10, "", "").terms.owner);
-  EXPECT_EQ(resolve(), (Numbers{2, 1}));
+  EXPECT_EQ(resolve(), (Numbers{2, 1})) << "the last one stays behind the exclusive waiter";
 }
 
 TEST_F(LockTableTest, LocksEndWithTheirTimeUnlessTheyAreRenewed) {

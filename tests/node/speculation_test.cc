@@ -60,13 +60,11 @@ TEST(Speculation, UnusedLocksTakeATenthOfTheTime) {
 
 TEST(Speculation, TurnGrowsAfterItsWriteCameLate) {
   Speculation turns;
-  turns.add_turn("k", kStart, {Timestamp(9)});
-  turns.add_turn("k", kStart, {Timestamp(7)});
-  EXPECT_EQ(turns.take_turn("k", kStart, 0).value_or(Turn()).age, Timestamp(7));
+  turns.on_conflict("k", kStart);
   turns.on_unused("k", kStart, kStart + 10_ms, /*delays=*/true);
   turns.on_late_write("k", kStart + 40_ms);
   EXPECT_EQ(turns.lasts("k", kStart), 90_ms);
-  EXPECT_FALSE(turns.take_turn("k", kStart + Speculation::kRemembered, 0));
+  EXPECT_FALSE(turns.allows("k", kStart + Speculation::kRemembered));
 }
 
 }  // namespace

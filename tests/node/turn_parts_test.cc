@@ -28,15 +28,14 @@ Request explicit_lock(const std::string& key, Duration lasts) {
 class TurnParts : public testing::Test {
  protected:
   void SetUp() override { ASSERT_TRUE(is_granted_at_once(explicit_lock(key_, 15_s))); }
-  Request part_of_turn(bool has_locks) const {
+  Request part_of_turn(uint64_t age) const {
     const std::string body = make_body([&](auto& builder) {
       const auto from = bytes_in(builder, partition::position_of(key_));
       const auto list =
           builder.CreateVector(std::vector{txn::CreateClaim(builder, from, 0, /*exclusive=*/true)});
       txn::ClaimsBuilder claims(builder);
-      claims.add_age(10);
+      claims.add_age(age);
       claims.add_claims(list);
-      claims.add_has_locks(has_locks);
       claims.add_is_turn(true);
       return claims.Finish();
     });
@@ -55,13 +54,13 @@ class TurnParts : public testing::Test {
   const std::string key_ = node_.key_in(2);
 };
 
-TEST_F(TurnParts, TheFirstPartWaits) {
-  EXPECT_FALSE(is_granted_at_once(part_of_turn(/*has_locks=*/false)));
+TEST_F(TurnParts, AYoungerPartWaits) {
+  EXPECT_FALSE(is_granted_at_once(part_of_turn(/*age=*/30)));
 }
 
 // The holder of the lock may be waiting for an earlier part.
-TEST_F(TurnParts, ALaterPartTakesTheLock) {
-  EXPECT_TRUE(is_granted_at_once(part_of_turn(/*has_locks=*/true)));
+TEST_F(TurnParts, AnOlderPartPassesTheLock) {
+  EXPECT_TRUE(is_granted_at_once(part_of_turn(/*age=*/10)));
 }
 
 // A conditional write of two keys has failed, and an older transaction holds the second key.

@@ -74,13 +74,16 @@ class TxnLocksTest : public testing::Test {
   void write(const partition::Command& command) {
     LockRequest wanted = lock_request_of(command, /*ephemeral=*/false);
     if (!wanted.terms.age) wanted.terms.age = locks_.new_age();
+    if (const LockTable* table = locks_.table(kHere)) wanted.terms.rank = table->rank_of(wanted);
+    last_write_ = wanted;
     acquire(std::move(wanted));
   }
   void read(uint64_t age, const std::string& key) {
-    acquire({{.kind = LockKind::kRead,
+    acquire({{.kind = LockKind::kAutomatic,
               .owner = automatic_owner(Timestamp(age)),
               .age = Timestamp(age),
-              .lasts = kShortLock},
+              .lasts = kShortLock,
+              .is_speculative = true},
              {{position_of(key)}}});
   }
   void acquire(LockRequest wanted) {
@@ -100,6 +103,7 @@ class TxnLocksTest : public testing::Test {
                    [this](PartitionId id) { return id != kHere || leads_here_; },
                    [] { return kTimelineBegins; }}};
   std::vector<End> ends_;
+  LockRequest last_write_;
   std::map<std::string, Response> answers_;
   std::map<uint64_t, uint64_t> sessions_;
   uint64_t sequence_ = 0;
@@ -238,9 +242,9 @@ TEST_F(TxnLocksTest, RenewedLockOutlastsItsTimeAndDelaysNoRead) {
 TEST_F(TxnLocksTest, TurnDelaysOtherWritesUntilAConditionalOneHolds) {
   const std::string position = position_of("k");
   EXPECT_FALSE(locks_.take_turn(position, 0));
-  locks_.on_lost(position, {Timestamp(7)}, host_.now());
-  acquire(
-      {locks_.turn_terms(position, locks_.take_turn(position, 0).value_or(Turn())), {{position}}});
+  locks_.on_lost(kHere, {{.age = Timestamp(7)}, {{position}}});
+  acquire({locks_.turn_terms(position, locks_.take_turn(position, 0).value_or(Loss()).age, 0),
+           {{position}}});
   EXPECT_FALSE(locks_.has_turn(position, 0)) << "one loss earns one turn";
   partition::Command put = partition::set_command("k", "v", 1);
   write(put);
@@ -248,31 +252,28 @@ TEST_F(TxnLocksTest, TurnDelaysOtherWritesUntilAConditionalOneHolds) {
   put.conditions.if_revision = Revision(1);
   write(put);
   EXPECT_EQ(ends_.size(), 2U);
-  locks_.on_won(kHere, position);
+  locks_.on_won(kHere, last_write_);
   EXPECT_EQ(ends_, std::vector(3, End::kGranted));
 }
 
-TEST_F(TxnLocksTest, OnlyItsReaderJoinsATurn) {
+TEST_F(TxnLocksTest, TurnsGoOneByOneAndTheReadsOfOneLossTogether) {
   const std::string position = position_of("k");
-  for (const uint64_t reader : {1, 1, 2, 0})
-    acquire({locks_.turn_terms(position, {Timestamp(7 + reader), reader}), {{position}}});
-  EXPECT_EQ(ends_.size(), 2U);
-  locks_.on_won(kHere, position);
-  EXPECT_EQ(ends_.size(), 3U) << "turns go one by one";
+  for (const uint64_t age : {5, 7, 7, 9})
+    acquire({locks_.turn_terms(position, Timestamp(age), 0), {{position}}});
+  EXPECT_EQ(ends_.size(), 1U);
+  locks_.on_won(kHere, {{.rank = Timestamp(5)}, {{position}}});
+  EXPECT_EQ(ends_.size(), 3U);
 }
 
-TEST_F(TxnLocksTest, ConcurrentReadsOfOneLoserGetTheirTurnTogether) {
-  const std::string position = position_of("k");
-  for (const Turn& turn :
-       {Turn{Timestamp(5), 2}, Turn{Timestamp(7), 1}, Turn{Timestamp(7), 1}, Turn{Timestamp(9), 1}})
-    acquire({locks_.turn_terms(position, turn), {{position}}});
-  locks_.on_won(kHere, position);
-  EXPECT_EQ(ends_.size(), 3U) << "the last one is of another thread of that client";
+TEST_F(TxnLocksTest, ALaterRequestIsYoungerThanEveryLock) {
+  const Timestamp ahead(locks_.new_age().value() + (uint64_t{1} << 20U));
+  read(ahead.value(), "k");
+  EXPECT_GT(locks_.new_age(), ahead);
 }
 
 TEST_F(TxnLocksTest, ConditionalWriteWaitsForTheTurnOfAnotherClient) {
   const std::string position = position_of("k");
-  acquire({locks_.turn_terms(position, {Timestamp(7), 1}), {{position}}});
+  acquire({locks_.turn_terms(position, Timestamp(7), 1), {{position}}});
   partition::Command put = partition::set_command("k", "v", 1);
   put.conditions.if_revision = Revision(1);
   put.operation.client = 2;

@@ -139,6 +139,13 @@ TEST_F(ContentionChecker, RejectsAClientBelowATenthOfTheAverageShare) {
   EXPECT_TRUE(passes());
 }
 
+TEST_F(ContentionChecker, RejectsALoopThatStarvesAmongLoops) {
+  round.must_progress = true;
+  for (int i = 0; i < 59; ++i) add(i).kind = "put";
+  for (int i = 0; i < 50; ++i) append({.kind = "put", .keys = {0}, .has_lost = true, .client = 1});
+  EXPECT_TRUE(reports("client 1 has 0 successes and 50 conflicts"));
+}
+
 TEST_F(ContentionChecker, ComparesAWriterOnlyWithThoseOfItsKeys) {
   round.must_progress = true;
   for (int i = 0; i < 59; ++i) add(i);

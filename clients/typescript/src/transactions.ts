@@ -455,7 +455,10 @@ export class Transaction {
   async #read(request: KeyRequest): Promise<schema.Response> {
     const [at, begun, locks] = [request.at || this.#at, this.#readsBegun, this.#locksTaken];
     // With an age it aborts younger transactions, which may be waiting for its keys.
-    const age = this.#start.isReserved || this.#explicit.session ? this.#claims.age : 0n;
+    const { held } = this.#claims;
+    const holdsOthers = held.size > 0 && !held.has(idOf(positionOf(request.key)));
+    const hasLocks = this.#start.isReserved || this.#explicit.session || holdsOthers;
+    const age = hasLocks ? this.#claims.age : 0n;
     const response = await this.#callQueued({ ...request, age, at: at || FRESH });
     if (response.queued === Queued.Restart) return this.#readWithoutLocks(request, response.value);
     if (!at || at === FRESH) {

@@ -29,11 +29,11 @@ std::string bucket_in(const std::string& key) {
 
 }  // namespace
 
-Session::Session(Cluster& cluster, FailedSessions& failed_sessions, const Moment& id,
-                 const Begin& begin, Duration timeout, Duration lasts, MemoryCharge charge)
+Session::Session(Cluster& cluster, node::Losses& losses, const Moment& id, const Begin& begin,
+                 Duration timeout, Duration lasts, MemoryCharge charge)
     : until(cluster.host.clock->now() + lasts),
       cluster_(cluster),
-      failed_sessions_(failed_sessions),
+      losses_(losses),
       options_(begin),
       number_(number_of(id)),
       locks_until_(cluster.host.clock->now() + timeout),
@@ -68,8 +68,7 @@ txn::Attempt& Session::attempt_for(const Name& name) {
     if (!first_read_.empty()) return *durable_;
     first_read_ = key;
     if (locked_.empty())
-      durable_.emplace(durable_client_, kOneAttempt, Timestamp(),
-                       failed_sessions_.find_reader(user(), key, cluster_.host.clock->now()));
+      durable_.emplace(durable_client_, kOneAttempt, Timestamp(), certain_reads(key));
     return *durable_;
   }
   return ephemeral_

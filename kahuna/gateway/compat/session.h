@@ -12,10 +12,10 @@
 #include <tuple>
 #include <utility>
 
-#include "kahuna/gateway/compat/failed_sessions.h"
 #include "kahuna/gateway/compat/parts.h"
 #include "kahuna/gateway/compat/session_client.h"
 #include "kahuna/node/auth/caller.h"
+#include "kahuna/node/transactions/losses.h"
 #include "kahuna/txn/attempt.h"
 #include "runtime/sync.h"
 #include "runtime/timer.h"
@@ -25,7 +25,7 @@ namespace kahuna::gateway::compat {
 class Session {
  public:
   // `timeout`: of its locks; `lasts`: of itself.
-  Session(Cluster& cluster, FailedSessions& failed_sessions, const Moment& id, const Begin& begin,
+  Session(Cluster& cluster, node::Losses& losses, const Moment& id, const Begin& begin,
           Duration timeout, Duration lasts, MemoryCharge charge);
 
   Entry set(Suspend s, const Set& set);
@@ -102,6 +102,8 @@ class Session {
   // False: a yielding session has lost a lock, or cannot learn whether it has.
   bool holds_its_locks(Suspend s);
   // session_claims.cc
+  void remember_reads(txn::Restart restart);
+  txn::Restart certain_reads(const std::string& first_key) const;
   void remember_claims(bool has_lost);
   void claim_for_retry(Suspend s, const std::string& first_key);
   void renew_claims_until(Time last);
@@ -117,7 +119,7 @@ class Session {
   std::string include_ephemeral_keys();
 
   Cluster& cluster_;
-  FailedSessions& failed_sessions_;
+  node::Losses& losses_;
   const Begin options_;
   const uint64_t number_;  // of its locks
   const Time locks_until_;

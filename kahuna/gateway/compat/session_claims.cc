@@ -1,4 +1,9 @@
-// The automatic locks of an optimistic session that follows an aborted one (failed_sessions.h).
+// The retry of an aborted session (node/transactions/losses.h).
+//
+// A client retries under a new id, so a session of the same user with the same first key counts as the retry. After a reader
+// it gets a timestamp at which the remembered reads are certain. After an optimistic writer it claims that writer's keys.
+// The next session of a winner would take a loser's entry. So a winner leaves one too, if its claim has met other
+// transactions and the loss is recent.
 #include <algorithm>
 #include <utility>
 
@@ -7,6 +12,25 @@
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::compat {
+namespace {
+
+std::string loss_key(bool writes, const std::string& user, const std::string& first_key) {
+  return (writes ? 'w' : 'r') + std::to_string(user.size()) + ':' + user + first_key;
+}
+
+}  // namespace
+
+void Session::remember_reads(txn::Restart restart) {
+  losses_.add({loss_key(/*writes=*/false, user(), first_read_)}, {.restart = std::move(restart)},
+              cluster_.host.clock->now());
+}
+
+// Certain reads delay no other client, so all sessions may have them.
+txn::Restart Session::certain_reads(const std::string& first_key) const {
+  const node::Loss* loss =
+      losses_.newest(loss_key(/*writes=*/false, user(), first_key), cluster_.host.clock->now());
+  return loss ? loss->restart : txn::Restart();
+}
 
 void Session::remember_claims(bool has_lost) {
   if (!options_.is_optimistic || options_.yields) return;
@@ -25,15 +49,17 @@ void Session::remember_claims(bool has_lost) {
   const Time now = cluster_.host.clock->now();
   const Time lost_at = has_lost ? now : queued_after_.value_or(Time());
   // A lone client may meet the locks of its own last session, and would claim for ever.
-  if (now - lost_at > FailedSessions::kRemembered) return;
+  if (now - lost_at > node::Losses::kRemembered) return;
   const Timestamp age = has_lost ? durable_->age() : Timestamp();
-  failed_sessions_.add(user(), first_read_, {std::move(restart), age, now - began_, lost_at}, now);
+  losses_.add(
+      {loss_key(/*writes=*/true, user(), first_read_)},
+      {.age = age, .restart = std::move(restart), .lasted = now - began_, .lost_at = lost_at}, now);
 }
 
 void Session::claim_for_retry(Suspend s, const std::string& first_key) {
   if (!first_read_.empty() || !options_.is_optimistic || options_.yields) return;
   const Clock& clock = *cluster_.host.clock;
-  const auto failed = failed_sessions_.take_writer(user(), first_key, clock.now());
+  const auto failed = losses_.take(loss_key(/*writes=*/true, user(), first_key), 0, clock.now());
   if (!failed) return;
   // One claim waits for a second. Without its locks the session runs all the same.
   constexpr int kClaimRoundsMax = 5;

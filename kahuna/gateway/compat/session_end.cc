@@ -281,8 +281,7 @@ End Session::try_commit(Suspend s, const std::string& anchor) {
     return outcome(type_of(committed.error(), /*writes=*/true) == Type::kErrored ? Type::kErrored
                                                                                  : Type::kAborted);
   }
-  if (attempt.restart().failures > 0)
-    failed_sessions_.add(user(), first_read_, {attempt.restart()}, cluster_.host.clock->now());
+  if (attempt.restart().failures > 0) remember_reads(attempt.restart());
   if (!*committed || (*committed)->note == kGivenUp) return outcome(Type::kAborted);
   return outcome(Type::kCommitted, (*committed)->version);
 }

@@ -163,7 +163,7 @@ End Sessions::begin(const Begin& begin, Moment& session) {
   sweep_.within(kSweep);
   session = next_id();
   sessions_.emplace(key_of(session),
-                    std::make_shared<Session>(cluster_, failed_sessions_, session, begin, timeout,
+                    std::make_shared<Session>(cluster_, losses_, session, begin, timeout,
                                               timeout + kGoesOn, std::move(charge)));
   return {.type = Type::kSet};
 }

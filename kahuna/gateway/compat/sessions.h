@@ -16,9 +16,9 @@
 #include <memory>
 #include <tuple>
 
-#include "kahuna/gateway/compat/failed_sessions.h"
 #include "kahuna/gateway/compat/parts.h"
 #include "kahuna/node/api/clients/open_transactions.h"
+#include "kahuna/node/transactions/losses.h"
 #include "kahuna/txn/limits.h"
 #include "runtime/timer.h"
 
@@ -76,7 +76,7 @@ class Sessions {
   node::OpenTransactions::Source open_sessions();
 
   Cluster& cluster_;
-  FailedSessions failed_sessions_;
+  node::Losses losses_;
   using Id = std::tuple<int64_t, uint32_t, int32_t>;
   std::map<Id, Shared> sessions_;
   std::deque<std::pair<Id, Time>> ended_;

@@ -1,4 +1,4 @@
-// The automatic locks of an interactive transaction (kahuna/node/transactions/README.md). Its state
+// The automatic locks of an interactive transaction (docs/internals/transactions.md). Its state
 // lists them, so any node can release them.
 #pragma once
 

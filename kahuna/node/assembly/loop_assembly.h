@@ -64,6 +64,10 @@ class LoopAssembly {
 
   // As Node::open_work(), of this loop.
   OpenWork open_work() const;
+  void add_waits(std::vector<TransactionWait>& waits) const {
+    transactions_.locks().add_waits(waits);
+    transactions_.intents().add_waits(waits);
+  }
 
   const World world;
   Service service;

@@ -130,6 +130,11 @@ void OtherLoops::drain(Callback<void()> done) {
       std::move(done));
 }
 
+void OtherLoops::add_waits(std::vector<TransactionWait>& waits) const {
+  for (const std::shared_ptr<Cell>& cell : cells_)
+    if (*cell) (*cell)->assembly().add_waits(waits);
+}
+
 void OtherLoops::add_open_work(LoopAssembly::OpenWork& work) const {
   for (const std::shared_ptr<Cell>& cell : cells_) {
     if (!*cell) continue;

@@ -39,6 +39,7 @@ class OtherLoops {
   void drain(Callback<void()> done);
   // For observers that share the thread of all loops.
   void add_open_work(LoopAssembly::OpenWork& work) const;
+  void add_waits(std::vector<TransactionWait>& waits) const;
 
  private:
   using Cell = std::unique_ptr<OtherLoop>;  // only its own loop looks inside

@@ -10,18 +10,8 @@
 namespace kahuna::node {
 namespace {
 
-bool is_explicit(LockKind kind) {
-  return kind == LockKind::kFirm || kind == LockKind::kExplicit;
-}
-
 std::pair<uint64_t, uint64_t> place_of(const LockTerms& terms, uint64_t number) {
-  return {terms.age.value(), number};
-}
-
-bool is_eager(const LockTerms& terms) {
-  if (terms.kind == LockKind::kWrite) return terms.is_prepare || is_optimistic(terms);
-  return terms.kind == LockKind::kRead ? terms.depth > 0
-                                       : terms.has_locks || is_explicit(terms.kind);
+  return {terms.seniority().value(), number};
 }
 
 }  // namespace
@@ -51,15 +41,14 @@ LockTable::Queue& LockTable::queue_at(const Name& name) {
   return name.second.empty() ? keys_[name.first] : ranges_[name];
 }
 
+const LockTable::Queue& LockTable::queue_of(const Name& name) const {
+  return name.second.empty() ? keys_.at(name.first) : ranges_.at(name);
+}
+
 bool LockTable::covers(const std::string& position) const {
   bool found = false;
   for_overlapping(position, {}, [&](auto, const Queue&) { found = true; });
   return found || wide_.covers(position);
-}
-
-bool LockTable::has_waiters(const std::string& position) const {
-  const auto queue = keys_.find(position);
-  return queue != keys_.end() && !queue->second.waiting.empty();
 }
 
 bool LockTable::is_held_by(const LockOwner& owner, const std::string& position) const {
@@ -69,22 +58,59 @@ bool LockTable::is_held_by(const LockOwner& owner, const std::string& position) 
          });
 }
 
-std::vector<std::pair<LockRange, LockKind>> LockTable::locks_of(const LockOwner& owner) const {
-  std::vector<std::pair<LockRange, LockKind>> locks;
+std::vector<LockRange> LockTable::locks_of(const LockOwner& owner) const {
+  std::vector<LockRange> locks;
   if (const auto names = owned_.find(owner); names != owned_.end())
     for (const Name& name : names->second)
-      for (const Held& held : (name.second.empty() ? keys_.at(name.first) : ranges_.at(name)).held)
-        if (held.terms.owner == owner)
-          locks.emplace_back(LockRange{name.first, name.second, held.exclusive}, held.terms.kind);
+      for (const Held& held : queue_of(name).held)
+        if (held.terms.owner == owner) locks.push_back({name.first, name.second, held.exclusive});
   return locks;
 }
 
-std::vector<uint64_t> LockTable::waiters_at(const std::string& position, LockKind kind) const {
+bool LockTable::is_contended(const LockOwner& owner) const {
+  const auto names = owned_.find(owner);
+  return names != owned_.end() && std::ranges::any_of(names->second, [&](const Name& name) {
+           const Queue& queue = queue_of(name);
+           return !queue.waiting.empty() || std::ranges::any_of(queue.held, [&](const Held& held) {
+             return held.terms.owner == owner && !held.terms.is_speculative;
+           });
+         });
+}
+
+Timestamp LockTable::rank_of(const LockRequest& write) const {
+  constexpr Timestamp kOldest{1};
+  const LockTerms& terms = write.terms;
+  Timestamp rank;
+  for (const LockRange& range : write.ranges)
+    for_overlapping(range.from, range.to, [&](auto, const Queue& queue) {
+      for (const Held& held : queue.held) {
+        const LockTerms& lock = held.terms;
+        if (lock.kind == LockKind::kFirm && lock.owner == terms.session) rank = kOldest;
+        if (lock.is_turn && is_optimistic(terms) && (!rank || lock.age < rank) &&
+            (lock.client == 0 || lock.client == terms.client))
+          rank = lock.age;
+      }
+    });
+  return rank;
+}
+
+std::vector<uint64_t> LockTable::speculative_waiters(const std::string& position,
+                                                     bool turns) const {
   std::vector<uint64_t> numbers;
   if (const auto queue = keys_.find(position); queue != keys_.end())
     for (const auto& [place, exclusive] : queue->second.waiting)
-      if (waiters_.at(place.second).request.terms.kind == kind) numbers.push_back(place.second);
+      if (const LockTerms& terms = waiters_.at(place.second).request.terms;
+          terms.is_speculative && terms.is_turn == turns)
+        numbers.push_back(place.second);
   return numbers;
+}
+
+void LockTable::add_waits(std::vector<TransactionWait>& waits, Time now) const {
+  for (const auto& [number, waiter] : waiters_) {
+    const LockTerms& terms = waiter.request.terms;
+    if (const Decision blocked = check(waiter.request, place_of(terms, number), now); blocked.age)
+      waits.push_back({terms.age, blocked.age, blocked.kind == LockKind::kFirm});
+  }
 }
 
 // --- deciding ---
@@ -95,29 +121,22 @@ LockTable::Decision LockTable::check(const LockRequest& request, Time now) const
 
 LockTable::Decision LockTable::check(const LockRequest& request, Place place, Time now) const {
   Decision decision;
-  bool aborts = false;  // a younger transaction with an intent here, which may be waiting for it
-  bool meets_old_lock = false;  // LR5. After a restart the write would only meet it again
   const auto meet = [&](const LockRange& range, const Held& held) {
     if ((!range.exclusive && !held.exclusive) || is_own_lock(request.terms, held.terms)) return;
-    const bool is_old = now >= held.since + kShortLock || held.terms.kind == LockKind::kFirm;
-    const LockVerdict verdict =
-        needs_own_lock(request.terms, held.terms) && !holds(request.terms, range)
-            ? meet_claim(request.terms, is_old)
-            : meet_lock(request.terms, range.exclusive, held.terms, is_old);
+    const Time old_at = old_from(request, held.terms, held.since) + kShortLock;
+    const bool is_old = now >= old_at || held.terms.kind == LockKind::kFirm;
+    const LockVerdict verdict = meet_lock(request.terms, range.exclusive, held.terms, is_old);
     if (verdict == LockVerdict::kWait) {
       decision.is_explicit |= is_explicit(held.terms.kind);
       decision.is_stalled |= is_old && (is_explicit(held.terms.kind) || held.renewed_at);
-      decision.youngest = std::max(decision.youngest, held.terms.age);
+      if (!is_old) decision.review_at = std::min(decision.review_at, old_at);
     }
-    aborts |= held.terms.is_prepare && request.terms.age < held.terms.age;
-    if (meets_old_lock) return;
-    meets_old_lock = verdict == LockVerdict::kWait && request.terms.kind == LockKind::kWrite &&
-                     is_old && is_explicit(held.terms.kind);
-    if (verdict <= decision.verdict && !meets_old_lock) return;
+    if (verdict <= decision.verdict) return;
     decision.verdict = verdict;
     decision.position = range.from;
     decision.holder = held.terms.owner;
     decision.kind = held.terms.kind;
+    decision.age = held.terms.age;
   };
   for (const LockRange& range : request.ranges)
     for_overlapping(range.from, range.to, [&](auto name, const Queue& queue) {
@@ -126,25 +145,24 @@ LockTable::Decision LockTable::check(const LockRequest& request, Place place, Ti
     });
   if (!wide_.empty()) meet_wide_locks(request, decision);
   const LockVerdict behind = meet_waiter(request.terms);
-  if (!decision.is_granted() || waiters_.empty() || aborts || behind == LockVerdict::kPass)
-    return decision;
-  std::set<uint64_t> passed;
+  if (!decision.is_granted() || waiters_.empty() || behind == LockVerdict::kPass) return decision;
   for (const LockRange& range : request.ranges)
     if (const Waiter* keeper =
-            holds(request.terms, range) ? nullptr : keeper_of(request.terms, range, place, passed))
-      return {.verdict = behind, .position = range.from, .youngest = keeper->blocked.youngest};
+            holds(request.terms, range) ? nullptr : keeper_of(request.terms, range, place))
+      return {.verdict = behind, .position = range.from, .age = keeper->request.terms.seniority()};
   return decision;
 }
 
 // A write that must restart would only meet the wide lock again, so it waits first.
 void LockTable::meet_wide_locks(const LockRequest& request, Decision& decision) const {
   for (const LockRange& range : request.ranges) {
-    const auto kind = range.exclusive ? wide_.blocker_of(request.terms, range.from) : std::nullopt;
-    if (!kind) continue;
+    const WideLock* lock = range.exclusive ? wide_.blocker_of(request.terms, range.from) : nullptr;
+    if (lock == nullptr) continue;
     decision.verdict = LockVerdict::kWait;
     decision.position = range.from;
-    decision.kind = *kind;
-    decision.is_stalled |= kind == LockKind::kReservation;
+    decision.kind = lock->kind;
+    decision.age = lock->age;
+    decision.is_stalled |= lock->kind == LockKind::kReservation;
     return;
   }
 }
@@ -157,22 +175,19 @@ bool LockTable::holds(const LockTerms& terms, const LockRange& range) const {
   return found;
 }
 
-// TL2. A request passes the waiters that wait for its own transaction.
+// TL2
 const LockTable::Waiter* LockTable::keeper_of(const LockTerms& terms, const LockRange& range,
-                                              Place place, std::set<uint64_t>& passed) const {
+                                              Place place) const {
   const auto is_held = [&](const LockRange& each) { return holds(terms, each); };
   const Waiter* found = nullptr;
   for_overlapping(range.from, range.to, [&](auto name, const Queue& queue) {
     if (is_spared(terms, std::get<1>(name))) return;
-    for (const auto& [its, exclusive] : queue.waiting) {
-      if (found || its >= place) break;
-      if ((!exclusive && !range.exclusive) || !passed.insert(its.second).second) continue;
-      const Waiter& waiter = waiters_.at(its.second);
-      const bool may_close_a_cycle =
-          is_explicit(terms.kind) && terms.age <= waiter.blocked.youngest;
-      // An explicit lock takes its turn by preemption.
-      if (!waiter.blocked.is_stalled && !is_explicit(waiter.request.terms.kind) &&
-          !may_close_a_cycle && std::ranges::none_of(waiter.request.ranges, is_held))
+    for (const auto& [earlier, exclusive] : queue.waiting) {
+      if (found || earlier >= place) break;
+      const Waiter& waiter = waiters_.at(earlier.second);
+      if ((exclusive || range.exclusive) && !waiter.blocked.is_stalled &&
+          waiter.request.terms.age != terms.age &&
+          std::ranges::none_of(waiter.request.ranges, is_held))
         found = &waiter;
     }
   });
@@ -199,7 +214,8 @@ void LockTable::grant(const LockRequest& request, LockVerdict verdict, Time now)
     for (const Name& name : names)
       remove(name, [&](const Held& held) {
         return (range.exclusive || held.exclusive) && !is_own_lock(terms, held.terms) &&
-               meet_lock(terms, range.exclusive, held.terms, now >= held.since + kShortLock) ==
+               meet_lock(terms, range.exclusive, held.terms,
+                         now >= old_from(request, held.terms, held.since) + kShortLock) ==
                    LockVerdict::kPreempt;
       });
   }
@@ -213,9 +229,8 @@ void LockTable::grant(const LockRequest& request, LockVerdict verdict, Time now)
 void LockTable::take_over(const LockRequest& write, Time now) {
   const LockOwner automatic = automatic_owner(write.terms.age);
   if (owned_.contains(automatic)) {
-    for (const LockRange& range : write.ranges)
-      if (range.exclusive) note_hold({range.from, range.to}, automatic, /*is_used=*/true);
-    for (const auto& [range, kind] : locks_of(automatic)) hold(write, range, now);
+    note_use(write, automatic);
+    for (const LockRange& range : locks_of(automatic)) hold(write, range, now);
     release(automatic);
   }
   if (write.terms.is_piece) return;
@@ -223,13 +238,19 @@ void LockTable::take_over(const LockRequest& write, Time now) {
   if (!wide_.empty()) end_wide(automatic, now, now);  // this attempt has become small
 }
 
+void LockTable::note_use(const LockRequest& write, const LockOwner& owner) {
+  for (const LockRange& range : write.ranges)
+    if (range.exclusive) note_hold({range.from, range.to}, owner, /*is_used=*/true);
+}
+
 void LockTable::note_hold(const Name& name, const LockOwner& owner, bool is_used) {
   const auto queue = name.second.empty() ? keys_.find(name.first) : keys_.end();
   if (queue == keys_.end()) return;
   for (const Held& held : queue->second.held)
-    if (held.terms.owner == owner && is_automatic(held.terms.kind))
-      holds_.push_back({name.first, held.terms.kind, held.shortened_at.value_or(held.since),
-                        is_used, !queue->second.waiting.empty()});
+    if (held.terms.owner == owner && held.terms.kind == LockKind::kAutomatic)
+      holds_.push_back({name.first, held.terms.is_turn, held.since,
+                        held.shortened_at.value_or(held.since), is_used,
+                        !queue->second.waiting.empty()});
 }
 
 void LockTable::hold_wide(const LockOwner& owner, WideLock lock) {
@@ -257,7 +278,6 @@ void LockTable::hold(const LockRequest& request, const LockRange& range, Time no
   Queue& queue = queue_at(name);
   const Time until = now + terms.lasts;
   expire_at(until);
-  if (!waiters_.empty() && is_explicit(terms.kind)) expire_at(now + kShortLock);
   if (owned_[terms.owner].insert(name).second) {
     ++(is_explicit(terms.kind) ? explicit_locks_ : other_locks_);
     queue.held.push_back({terms, range.exclusive, request.piece, now, until});
@@ -266,8 +286,8 @@ void LockTable::hold(const LockRequest& request, const LockRange& range, Time no
   }
   for (Held& held : queue.held) {
     if (held.terms.owner != terms.owner) continue;
-    held.until = std::max(held.until, until);
-    if (terms.kind == LockKind::kTurn) held.until = std::min(held.until, held.since + kShortLock);
+    held.until = terms.is_turn ? until : std::max(held.until, until);
+    if (terms.is_turn) held.shortened_at = now;
     held.exclusive |= range.exclusive;
   }
 }
@@ -312,9 +332,10 @@ void LockTable::release_unused(const LockOwner& owner) {
   release(owner);
 }
 
-void LockTable::end_turn(const std::string& position) {
-  note_hold({position, {}}, kTurnOwner, /*is_used=*/true);
-  release(kTurnOwner, {position});
+void LockTable::end_turn(const LockRequest& write) {
+  const LockOwner owner = automatic_owner(write.terms.rank);
+  note_use(write, owner);
+  release(owner);
 }
 
 void LockTable::release(const LockOwner& owner, const LockRange& range) {
@@ -330,7 +351,7 @@ void LockTable::release_if(const std::function<bool(const std::string&)>& is_gon
 }
 
 void LockTable::renew(const LockOwner& owner, Time now) {
-  if (const auto names = owned_.find(owner); names != owned_.end() && owner != kTurnOwner)
+  if (const auto names = owned_.find(owner); names != owned_.end())
     for (const Name& name : names->second)
       for (Held& held : queue_at(name).held)
         if (held.terms.owner == owner && held.terms.kind != LockKind::kFirm)
@@ -345,7 +366,6 @@ void LockTable::renew(Timestamp age, const LockRange& range, Time now) {
       if (held.terms.age == age && held.terms.kind != LockKind::kWrite && held.renewed_at != now)
         owners.insert(held.terms.owner);
   });
-  owners.erase(kTurnOwner);
   for (const LockOwner& owner : owners) {
     renew(owner, now);
     for (const Name& name : owned_.at(owner)) {
@@ -356,28 +376,6 @@ void LockTable::renew(Timestamp age, const LockRange& range, Time now) {
   }
 }
 
-void LockTable::shorten(const LockRequest& request, Time now) {
-  const Time until = now + request.terms.lasts;
-  const auto names = owned_.find(request.terms.owner);
-  for (const LockRange& range : request.ranges) {
-    const Name name{range.from, range.to};
-    if (names == owned_.end() || !names->second.contains(name)) continue;
-    for (Held& held : queue_at(name).held) {
-      if (held.terms.owner != request.terms.owner || held.terms.client != request.terms.client)
-        continue;
-      held.until = std::min(held.until, until);
-      if (!held.shortened_at) held.shortened_at = now;
-    }
-    expire_at(until);
-  }
-}
-
-void LockTable::shorten_waiters(const std::string& position, Duration lasts) {
-  for (const uint64_t number : waiters_at(position, LockKind::kClaim))
-    if (LockTerms& terms = waiters_.at(number).request.terms; terms.is_speculative)
-      terms.lasts = std::min(terms.lasts, lasts);
-}
-
 void LockTable::expire(Time now) {
   if (now < next_expiry_) return;
   next_expiry_ = Time::max();
@@ -385,12 +383,10 @@ void LockTable::expire(Time now) {
   const auto is_over = [&](const Held& held) { return held.until <= now; };
   std::vector<Name> names;
   const auto visit = [&](auto name, const Queue& queue) {
-    if (!queue.waiting.empty() || std::ranges::any_of(queue.held, is_over))
-      names.push_back(std::make_from_tuple<Name>(name));
+    if (std::ranges::any_of(queue.held, is_over)) names.push_back(std::make_from_tuple<Name>(name));
     for (const Held& held : queue.held) {
       if (is_over(held)) note_hold(names.back(), held.terms.owner, /*is_used=*/false);
       if (held.until > now) expire_at(held.until);
-      if (!waiters_.empty() && held.since + kShortLock > now) expire_at(held.since + kShortLock);
     }
   };
   const std::string no_end;
@@ -398,8 +394,8 @@ void LockTable::expire(Time now) {
   for (const auto& [name, queue] : ranges_) visit(name, queue);
   for (const Name& name : names) remove(name, is_over);
   for (const auto& [number, waiter] : waiters_) {
-    if (waiter.request.until > now)
-      expire_at(waiter.request.until);
+    if (const Time at = std::min(waiter.request.until, waiter.blocked.review_at); at > now)
+      expire_at(at);
     else
       due_.insert(place_of(waiter.request.terms, number));
   }
@@ -411,15 +407,16 @@ void LockTable::wait(uint64_t number, LockRequest request, Decision blocked, Tim
   CHECK(blocked.verdict == LockVerdict::kWait);
   CHECK(waiters_.empty() || waiters_.rbegin()->first != number);
   if (blocked.kind == LockKind::kBarrier) wide_.on_write_waits(now);
-  request.terms.has_waited = true;
+  request.since = now;
   const Place place = place_of(request.terms, number);
   for (const LockRange& range : request.ranges) {
     Queue& queue = queue_at({range.from, range.to});
     queue.waiting[place] |= range.exclusive;
-    if (is_eager(request.terms)) queue.eager.insert(place);
+    if (may_restart(request.terms)) queue.eager.insert(place);
   }
-  expire_at(std::min(request.until, now + kShortLock));
-  if (request.terms.kind == LockKind::kWrite) release(automatic_owner(request.terms.age));  // LR3
+  expire_at(std::min(request.until, blocked.review_at));
+  // Its place among the waiters keeps the keys now, unless it is stalled.
+  if (request.terms.kind == LockKind::kWrite) release(automatic_owner(request.terms.age));
   waiters_.emplace(number, Waiter{std::move(request), std::move(blocked)});
 }
 
@@ -443,10 +440,10 @@ bool LockTable::try_waiter(Place place, Time now, Ended& ended) {
   Waiter& waiter = found->second;
   Decision decision = check(waiter.request, place, now);
   if (decision.verdict == LockVerdict::kWait && now < waiter.request.until) {
-    if ((decision.is_stalled && !waiter.blocked.is_stalled) ||
-        (explicit_locks_ > 0 && decision.youngest > waiter.blocked.youngest))
+    if (decision.is_stalled && !waiter.blocked.is_stalled)
       for (const LockRange& range : waiter.request.ranges) changed({range.from, range.to});
     if (decision.kind == LockKind::kBarrier) wide_.on_write_waits(now);
+    expire_at(std::min(waiter.request.until, decision.review_at));
     waiter.blocked = std::move(decision);
     return false;
   }
@@ -457,15 +454,17 @@ bool LockTable::try_waiter(Place place, Time now, Ended& ended) {
 }
 
 void LockTable::resolve(const Name& name, Time now, Ended& ended) {
-  const auto stops_all = [](const Held& held) {
-    return held.exclusive && !is_explicit(held.terms.kind);
-  };
   // A grant may remove the queue, so each step finds it again.
   for (Place after;;) {
     const Queue& queue = queue_at(name);
     const auto next = queue.waiting.upper_bound(after);
     if (next == queue.waiting.end()) break;
     after = next->first;
+    // LR1. All later waiters are younger than that holder, too.
+    const auto stops_all = [&](const Held& held) {
+      return held.exclusive && !is_explicit(held.terms.kind) && !held.renewed_at &&
+             held.terms.age.value() < after.first;
+    };
     if (try_waiter(after, now, ended) || std::ranges::none_of(queue.held, stops_all)) continue;
     for (const Place& place : std::vector(queue.eager.upper_bound(after), queue.eager.end()))
       try_waiter(place, now, ended);
@@ -490,11 +489,10 @@ std::vector<LockTable::Holder> LockTable::holders() const {
   for (const auto& [owner, names] : owned_) {
     Holder holder{owner};
     for (const Name& name : names) {
-      const Queue& queue = name.second.empty() ? keys_.at(name.first) : ranges_.at(name);
+      const Queue& queue = queue_of(name);
       for (const Held& held : queue.held) {
         const LockKind kind = held.terms.kind;
-        if (held.terms.owner != owner || kind == LockKind::kTurn || kind == LockKind::kWrite)
-          continue;
+        if (held.terms.owner != owner || held.terms.is_turn || kind == LockKind::kWrite) continue;
         ++holder.locks;
         holder.waiters += queue.waiting.size();
         if (held.since >= holder.since) continue;

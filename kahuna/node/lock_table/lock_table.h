@@ -1,12 +1,10 @@
 // The locks on a partition's positions and their queues, in its leader's memory (lock_rules.h).
 //
 //   TL1 a request gets all its ranges at once, or none;
-//   TL2 waiters are served by age, and a free key is kept for an older waiter. So none is overtaken
-//       without bound. A waiter behind a long lock or a reservation keeps no keys. Nor does it keep
-//       any from an explicit lock that is as old as a holder it waits for: that holder may wait
-//       for the older transaction. Those who pass in this way get ever older;
+//   TL2 a free key is kept for an older waiter, unless that waiter is stalled behind a long lock or a
+//       reservation. A request passes a waiter that waits for the request's own locks;
 //   TL3 a change looks only at the queues of its own positions, unless a wide lock ends;
-//   TL4 every lock ends: a turn after kShortLock, and a renewed lock after kRenewedMax at the latest.
+//   TL4 every lock ends, a renewed one after kRenewedMax at the latest.
 //
 // A value without a clock. After any change the caller calls resolve().
 #pragma once
@@ -20,6 +18,7 @@
 #include <vector>
 
 #include "kahuna/node/lock_table/lock_rules.h"
+#include "kahuna/node/lock_table/transaction_wait.h"
 #include "kahuna/node/lock_table/wide_locks.h"
 
 namespace kahuna::node {
@@ -35,7 +34,8 @@ class LockTable {
     LockKind kind = LockKind::kWrite;  // of the holder's lock
     bool is_explicit = false;          // an explicit or firm lock blocks it
     bool is_stalled = false;           // a long lock or a reservation does
-    Timestamp youngest;                // of the holders that it waits for, also behind a waiter
+    Timestamp age;                     // of the holder, or of the older waiter
+    Time review_at = Time::max();  // the verdict may change by then, without a change of the table
 
     bool is_granted() const { return verdict < LockVerdict::kWait; }
   };
@@ -44,8 +44,8 @@ class LockTable {
   // An automatic lock of one key that has ended.
   struct Hold {
     std::string position;
-    LockKind kind = LockKind::kRead;
-    Time since;
+    bool is_turn = false;
+    Time granted, since;   // its holder could not use it in between
     bool is_used = false;  // a write of the key has ended it
     bool has_waiters = false;
   };
@@ -56,11 +56,14 @@ class LockTable {
   size_t waiters() const { return waiters_.size(); }
   // Whether a lock or a waiter covers the position.
   bool covers(const std::string& position) const;
-  bool has_waiters(const std::string& position) const;
   // Whether the owner has a lock on exactly this key.
   bool is_held_by(const LockOwner& owner, const std::string& position) const;
-  // The owner's locks, and the kind of each.
-  std::vector<std::pair<LockRange, LockKind>> locks_of(const LockOwner& owner) const;
+  std::vector<LockRange> locks_of(const LockOwner& owner) const;
+  // Whether the owner has claimed a key, or others wait for one of its keys.
+  bool is_contended(const LockOwner& owner) const;
+  // LockTerms::rank for a write: by its client's turn at one of its keys, or its session's firm lock.
+  Timestamp rank_of(const LockRequest& write) const;
+  void add_waits(std::vector<TransactionWait>& waits, Time now) const;
 
   // For operators. Turns and the locks of proposed writes end by themselves, and are left out.
   struct Holder {
@@ -80,8 +83,8 @@ class LockTable {
   void drop(uint64_t number);
   // Ends the waits that can end, in order.
   Ended resolve(Time now);
-  // The waiters of that kind at a key.
-  std::vector<uint64_t> waiters_at(const std::string& position, LockKind kind) const;
+  // The speculative waiters at a key: those for turns, or all others.
+  std::vector<uint64_t> speculative_waiters(const std::string& position, bool turns) const;
   // The automatic locks that were used, were released unused, or have expired since the last call.
   std::vector<Hold> take_holds() { return std::exchange(holds_, {}); }
 
@@ -93,19 +96,14 @@ class LockTable {
   void release(const LockOwner& owner);
   // The owner has ended without writing the keys of its automatic locks.
   void release_unused(const LockOwner& owner);
-  // A conditional write of the key has succeeded.
-  void end_turn(const std::string& position);
+  // The conditional write has succeeded under the turn of its rank.
+  void end_turn(const LockRequest& write);
   // Releases one lock, named as it was requested.
   void release(const LockOwner& owner, const LockRange& range);
   void release_if(const std::function<bool(const std::string& piece)>& is_gone);
   void renew(const LockOwner& owner, Time now);
   // Renews all locks of the transactions of that age that hold a part of the range.
   void renew(Timestamp age, const LockRange& range, Time now);
-
-  // The locks of the request's owner and client in its ranges end after `terms.lasts`, or earlier.
-  void shorten(const LockRequest& request, Time now);
-  // The speculative claims that wait at the key will last that long at most.
-  void shorten_waiters(const std::string& position, Duration lasts);
 
   // Call expire() at that time; max: never.
   Time next_expiry() const { return next_expiry_; }
@@ -120,12 +118,12 @@ class LockTable {
     std::string piece;
     Time since, until;
     std::optional<Time> renewed_at = {};    // by its client, for a slow body
-    std::optional<Time> shortened_at = {};  // its holder could not use it before
+    std::optional<Time> shortened_at = {};  // the earlier part of a turn, once all parts are held
   };
   struct Queue {
     std::vector<Held> held;
     std::map<Place, bool> waiting;  // whether exclusive
-    std::set<Place> eager;          // waiters that may not simply wait for a new holder
+    std::set<Place> eager;          // waiters that may have to restart at a new holder
   };
   struct Waiter {
     LockRequest request;
@@ -136,14 +134,15 @@ class LockTable {
   template <class Visit>
   void for_overlapping(const std::string& from, const std::string& to, Visit visit) const;
   Queue& queue_at(const Name& name);
+  const Queue& queue_of(const Name& name) const;  // which exists
   Decision check(const LockRequest& request, Place place, Time now) const;
   void meet_wide_locks(const LockRequest& request, Decision& decision) const;
   // Null: no older waiter keeps the range.
-  const Waiter* keeper_of(const LockTerms& terms, const LockRange& range, Place place,
-                          std::set<uint64_t>& passed) const;
+  const Waiter* keeper_of(const LockTerms& terms, const LockRange& range, Place place) const;
   bool holds(const LockTerms& terms, const LockRange& range) const;
   void grant(const LockRequest& request, LockVerdict verdict, Time now);
   void take_over(const LockRequest& write, Time now);
+  void note_use(const LockRequest& write, const LockOwner& owner);
   void note_hold(const Name& name, const LockOwner& owner, bool is_used);
   void expire_wide(Time now);
   void hold(const LockRequest& request, const LockRange& range, Time now);
@@ -160,7 +159,7 @@ class LockTable {
   std::map<LockOwner, std::set<Name>> owned_;
   std::map<uint64_t, Waiter> waiters_;
   std::set<Name> changed_;
-  std::set<Place> due_;  // waiters whose time is over, or whose wide lock may be
+  std::set<Place> due_;  // waiters whose verdict may have changed with the time
   WideLocks wide_;
   std::vector<Hold> holds_;
   size_t explicit_locks_ = 0, other_locks_ = 0;

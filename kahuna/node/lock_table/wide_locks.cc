@@ -26,14 +26,13 @@ bool PositionSet::contains(std::string_view position, const LockTerms& request) 
          });
 }
 
-std::optional<LockKind> WideLocks::blocker_of(const LockTerms& request,
-                                              std::string_view position) const {
+const WideLock* WideLocks::blocker_of(const LockTerms& request, std::string_view position) const {
   for (const auto& [owner, lock] : locks_)
     // A barrier is lost by any write that it covers.
     if (waits_for_wide_lock(request, lock.kind, lock.age) &&
         lock.positions.contains(position, lock.kind == LockKind::kBarrier ? LockTerms() : request))
-      return lock.kind;
-  return std::nullopt;
+      return &lock;
+  return nullptr;
 }
 
 bool WideLocks::covers(std::string_view position) const {

@@ -5,7 +5,6 @@
 #pragma once
 
 #include <map>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -41,8 +40,8 @@ class WideLocks {
   static constexpr size_t kBarriersMax = 256;
 
   bool empty() const { return locks_.empty(); }
-  // The kind of a lock on the position that delays the request.
-  std::optional<LockKind> blocker_of(const LockTerms& request, std::string_view position) const;
+  // A lock on the position that delays the request, or null.
+  const WideLock* blocker_of(const LockTerms& request, std::string_view position) const;
   bool covers(std::string_view position) const;
   Time next_expiry() const;
 

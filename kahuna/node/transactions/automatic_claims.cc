@@ -100,7 +100,7 @@ class AutomaticLocks::Claiming {
   Timestamp age() const { return age_; }
 
   void release_from(size_t first, bool has_ended = false) {
-    for (size_t i = first; i < parts_.size() && !is_turn_; ++i)
+    for (size_t i = first; i < parts_.size(); ++i)
       if (std::exchange(parts_[i].is_held, false))
         router_.send(request(i, has_ended ? How::kEnd : How::kRelease), deadline_,
                      [](Response&&) {});
@@ -119,7 +119,7 @@ class AutomaticLocks::Claiming {
     // Most partitions of a wide transaction are free, and need not be asked one by one.
     constexpr size_t kInTurnMax = 2, kWideRoundsMax = 3;
     for (size_t next = 0, rounds = 0; next < parts_.size(); ++next) {
-      // A turn has no owner that could release it, so it takes its parts only in order.
+      // A leader of 0.5.0 cannot release the parts of a turn.
       if (!is_turn_ && parts_.size() - next > kInTurnMax && rounds++ < kWideRoundsMax)
         next = try_all(s, next);
       if (next == parts_.size()) break;
@@ -129,7 +129,6 @@ class AutomaticLocks::Claiming {
       Response response = router_.call(s, request(next, How::kWait), until);
       if (note(next, response)) continue;
       release_from(0);
-      shorten_earlier_parts();
       return response;
     }
     shorten_earlier_parts();
@@ -251,21 +250,18 @@ Result<Response> AutomaticLocks::claim(Suspend s, Call& call, Time deadline) {
   return response;
 }
 
-bool AutomaticLocks::claim_turn(Suspend s, const Turn& turn, Time until) {
+bool AutomaticLocks::claim_turn(Suspend s, const LockRequest& turn) {
   SOMETIMES(turn_takes_several_keys);
-  std::vector<LockRange> ranges;
-  ranges.reserve(turn.keys->size());
-  for (const std::string& position : *turn.keys) ranges.push_back({position});
   const std::string body = make_body([&](auto& builder) {
-    const auto list = put_claims(builder, ranges);
+    const auto list = put_claims(builder, turn.ranges);
     txn::ClaimsBuilder claims(builder);
-    claims.add_age(turn.age.value());
-    claims.add_client(turn.client);
+    claims.add_age(turn.terms.age.value());
+    claims.add_client(turn.terms.client);
     claims.add_claims(list);
     claims.add_is_turn(true);
     return claims.Finish();
   });
-  Claiming claiming(*this, *Body<txn::Claims>::read_again(body), /*ephemeral=*/false, until);
+  Claiming claiming(*this, *Body<txn::Claims>::read_again(body), /*ephemeral=*/false, turn.until);
   return claiming.take(s).answer == Answer::kDone;
 }
 
@@ -288,14 +284,12 @@ Result<Response> AutomaticLocks::acquire(Suspend s, Call& call, Time deadline) {
     locks_.release(request.partition, owner, /*is_unused=*/claims->releases());
     return Response{.answer = Answer::kDone};
   }
-  LockRequest wanted{.terms = {.kind = LockKind::kClaim,
+  LockRequest wanted{.terms = {.kind = LockKind::kAutomatic,
                                .owner = owner,
                                .age = age,
-                               .depth = claims->is_last() ? kLastClaimDepth : 0,
-                               .has_locks = claims->has_locks(),
-                               .no_wait = claims->no_wait(),
                                .is_speculative = claims->has_no_writes()},
-                     .until = end_of_wait(request)};
+                     .until = end_of_wait(request),
+                     .replaces = !claims->shortens()};
   std::vector<CheckedRead> reads;
   std::vector<LockRange> met;
   const LockTable* table = locks_.table(request.partition);
@@ -315,38 +309,31 @@ Result<Response> AutomaticLocks::acquire(Suspend s, Call& call, Time deadline) {
     locks_.renew(request.partition, age, wanted.ranges);
   }
   if (claims->has_lost()) {
-    const Turn::Keys keys = request.ephemeral ? nullptr : TxnLocks::turn_keys(wanted.ranges);
-    for (const LockRange& range : wanted.ranges)
-      if (request.ephemeral || service_.view().map()->owner_of(range.from).id == request.partition)
-        locks_.on_lost(range.from, {age, claims->client(), keys}, now());
+    wanted.terms.client = claims->client();
+    locks_.on_conditional_write(wanted.ranges);
+    locks_.on_lost(request.partition, wanted);
   }
   if (claims->renews() || claims->has_lost()) return Response{.answer = Answer::kDone};
   wanted.terms.lasts = claim_lasts(*claims, wanted.ranges);
-  if (claims->is_turn() && !wanted.ranges.empty()) {
-    const uint32_t depth = wanted.terms.depth;
-    wanted.terms = locks_.turn_terms(wanted.ranges.front().from, {age, claims->client()});
-    wanted.terms.depth = depth;
-    wanted.terms.has_locks = claims->has_locks();  // LR3
-  }
-  if (claims->shortens()) {
-    locks_.shorten(request.partition, wanted);
-    return Response{.answer = Answer::kDone};
-  }
+  if (claims->is_turn() && !wanted.ranges.empty())
+    wanted.terms = locks_.turn_terms(wanted.ranges.front().from, age, claims->client());
+  const bool is_last = claims->is_last() || claims->shortens();
+  wanted.terms.depth = is_last ? kLastClaimDepth : 0;
+  wanted.terms.no_wait = claims->no_wait() || claims->shortens();
   // An earlier part of a speculative lock must outlast the wait for the later ones.
-  if (Duration& lasts = wanted.terms.lasts; !claims->is_last() && lasts < kShortLock)
+  if (Duration& lasts = wanted.terms.lasts; !is_last && lasts < kShortLock)
     lasts = claims->is_turn() ? kShortLock : std::min(lasts * 2, kShortLock);
   TxnLocks::Outcome locked = lock(s, request.partition, std::move(wanted));
   if (locked.end == TxnLocks::End::kNotLeader) return fail(locked.error());
   // The further parts of a turn would delay others in vain.
   if (locked.end > (claims->is_turn() ? TxnLocks::End::kGranted : TxnLocks::End::kSkipped))
     return Response{.answer = Answer::kNotSet, .value = std::move(locked.key)};
+  if (claims->shortens()) return Response{.answer = Answer::kDone};
   if (request.ephemeral && !reads.empty()) {
     await_ephemeral_writes(s, partition::first_key_at(reads.front().from), deadline);
     return claimed({}, met);
   }
-  const Result<Timestamp> newest =
-      newest_version(s, request.partition, reads,
-                     claims->has_locks() && !claims->is_turn() ? age : Timestamp(), deadline);
+  const Result<Timestamp> newest = newest_version(s, request.partition, reads, age, deadline);
   if (newest) return claimed(*newest, met);
   locks_.release(request.partition, owner);
   return fail(newest.error());

@@ -1,4 +1,4 @@
-// Serves the requests that take automatic locks (README.md): reads that queue, reads with a turn,
+// Serves the requests that take automatic locks (docs/internals/transactions.md): reads that queue, reads with a turn,
 // `txn-claim` and `txn-acquire`. Each loop has one.
 #pragma once
 
@@ -49,18 +49,19 @@ class AutomaticLocks {
   using Step = Result<Response> (AutomaticLocks::*)(Suspend s, Call& call, Time deadline);
   void spawn(Step step, Call&& call);
   // automatic_reads.cc
-  bool is_starving(const Request& request) const;
   Result<Response> read(Suspend s, Call& call, Time deadline);
-  Result<Response> read_locked(Suspend s, Request& request, PartitionId partition,
+  Result<Response> read_locked(Suspend s, Request& request, Timestamp age,
                                std::vector<CheckedRead> earlier, Time deadline);
   Response restart(std::string key);
   bool has_turn(const Request& request) const;
+  // False: the read has waited in vain.
+  bool take_turn(Suspend s, const Request& read, const Loss& turn, LockRequest wanted);
   Result<Response> read_in_turn(Suspend s, Call& call, Time deadline);
   // automatic_claims.cc
   Result<Response> claim(Suspend s, Call& call, Time deadline);
   Result<Response> acquire(Suspend s, Call& call, Time deadline);
   // Takes a turn at persistent keys of any partitions, as a claim takes its locks.
-  bool claim_turn(Suspend s, const Turn& turn, Time until);
+  bool claim_turn(Suspend s, const LockRequest& turn);
   Duration claim_lasts(const txn::Claims& claims, const std::vector<LockRange>& ranges) const;
 
   Fibers& fibers_;

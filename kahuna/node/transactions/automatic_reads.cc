@@ -11,13 +11,13 @@
 namespace kahuna::node {
 namespace {
 
-LockRequest read_lock(const Request& request, Timestamp age, uint32_t depth, Time until) {
+LockRequest read_lock(const Request& request, Timestamp age, Time until) {
   const std::string position = partition::position_of(request.command.key);
-  return {.terms = {.kind = LockKind::kRead,
+  return {.terms = {.kind = LockKind::kAutomatic,
                     .owner = automatic_owner(age),
                     .age = age,
                     .lasts = kShortLock,
-                    .depth = depth},
+                    .is_speculative = true},
           .ranges = {{lock_position(position, request.ephemeral)}},
           .piece = request.ephemeral ? std::string(partition::space_start(position)) : "",
           .until = until};
@@ -29,22 +29,10 @@ uint64_t reader_of(const Request& read) {
 
 }  // namespace
 
-// A client of kahuna.v1 need not queue, and would always lose to those that do. It gets
-// locks from its first retry on, while its back-off is still short.
-bool AutomaticLocks::is_starving(const Request& request) const {
-  if (request.age <= kNoWait || request.at == kLatest || request.own ||
-      txn::millis_of(request.at) <= txn::millis_of(request.age))
-    return false;
-  const LockTable* table = locks_.table(service_.view().partition_of(request.command.key));
-  return (table == nullptr || table->explicit_locks() == 0) &&
-         locks_.has_queue(partition::position_of(request.command.key));
-}
-
 bool AutomaticLocks::queues(const Request& request) const {
-  if (!locks_.has_contended_keys()) return false;
-  if (request.command.value.empty()) return is_starving(request);
-  return locks_.is_contended(
-      lock_position(partition::position_of(request.command.key), request.ephemeral));
+  return locks_.has_contended_keys() && !request.command.value.empty() &&
+         locks_.is_contended(
+             lock_position(partition::position_of(request.command.key), request.ephemeral));
 }
 
 Response AutomaticLocks::restart(std::string key) {
@@ -59,17 +47,9 @@ Result<Response> AutomaticLocks::read(Suspend s, Call& call, Time deadline) {
   const std::string value = std::exchange(request.command.value, {});
   const PartitionId partition =
       service_.view().partition_of(request.command.key, request.ephemeral);
-  Timestamp age = std::exchange(request.age, {});
+  request.age = {};
   request.own = true;
   request.forwarded = false;
-  if (value.empty()) {
-    // Its snapshot cannot move, so it may need the lock for its next attempt.
-    LockRequest wanted = read_lock(request, age, 0, end_of_wait(request));
-    wanted.terms.validates = true;
-    wanted.terms.lasts = kShortLock / 4;  // it may wait in a cycle, and never releases
-    (void)lock(s, partition, std::move(wanted));
-    return messages_.cluster().call(s, std::move(request), deadline);
-  }
   const auto queue = Body<txn::Queue>::read(value);
   if (!queue || all((*queue)->earlier()).size() > txn::kQueuedReadsMax)
     return fail(ErrorCode::kInvalid, "the transaction is malformed");
@@ -81,9 +61,10 @@ Result<Response> AutomaticLocks::read(Suspend s, Call& call, Time deadline) {
     earlier.push_back({text_of(each->from()), text_of(each->to()), request.at});
     RETURN_IF_ERROR(validate(earlier.back()));
   }
-  age = (*queue)->age() != 0 ? Timestamp((*queue)->age()) : locks_.new_age();
-  const uint32_t depth = (*queue)->locks() + ((*queue)->has_claimed() ? kLastClaimDepth : 0);
-  LockRequest wanted = read_lock(request, age, depth, end_of_wait(request));
+  const Timestamp age = (*queue)->age() != 0 ? Timestamp((*queue)->age()) : locks_.new_age();
+  LockRequest wanted = read_lock(request, age, end_of_wait(request));
+  wanted.terms.restarts = true;
+  wanted.terms.depth = (*queue)->locks() + ((*queue)->has_claimed() ? kLastClaimDepth : 0);
   if (!(*queue)->has_claimed()) wanted.terms.lasts = locks_.read_lock_lasts(wanted.ranges[0].from);
   TxnLocks::Outcome locked = lock(s, partition, std::move(wanted));
   Result<Response> response = fail(locked.error());
@@ -91,7 +72,7 @@ Result<Response> AutomaticLocks::read(Suspend s, Call& call, Time deadline) {
   if (locked.end == TxnLocks::End::kRefused)
     response = restart(std::move(locked.key));
   else if (locked.end != TxnLocks::End::kNotLeader && call.responder->is_there())
-    response = read_locked(s, request, partition, std::move(earlier), deadline);
+    response = read_locked(s, request, age, std::move(earlier), deadline);
   if (response)
     response->age = age;
   else
@@ -99,18 +80,19 @@ Result<Response> AutomaticLocks::read(Suspend s, Call& call, Time deadline) {
   return response;
 }
 
-Result<Response> AutomaticLocks::read_locked(Suspend s, Request& request, PartitionId partition,
+Result<Response> AutomaticLocks::read_locked(Suspend s, Request& request, Timestamp age,
                                              std::vector<CheckedRead> earlier, Time deadline) {
   const Timestamp before = request.at;
   if (request.ephemeral) {
     await_ephemeral_writes(s, request.command.key, deadline);
   } else {
     const CheckedRead key{partition::position_of(request.command.key), {}, kLatest};
-    ASSIGN_OR_RETURN(const Timestamp newest, newest_version(s, partition, {key}, {}, deadline));
+    const PartitionId partition = service_.view().partition_of(request.command.key);
+    ASSIGN_OR_RETURN(const Timestamp newest, newest_version(s, partition, {key}, age, deadline));
     ASSIGN_OR_RETURN(request.at, snapshot_with(s, newest, before, deadline));
   }
   std::string changed = request.command.key;
-  const ReadCheck check{messages_, *service_.view().map(), {}, {}, request.at, deadline, &changed};
+  const ReadCheck check{messages_, *service_.view().map(), {}, age, request.at, deadline, &changed};
   // It outlives a fiber that is cancelled.
   const auto read = std::make_shared<std::pair<Response, WaitGroup>>();
   read->second.add(1);
@@ -139,33 +121,36 @@ bool AutomaticLocks::has_turn(const Request& request) const {
              reader_of(request));
 }
 
+bool AutomaticLocks::take_turn(Suspend s, const Request& read, const Loss& turn,
+                               LockRequest wanted) {
+  const PartitionId partition = service_.view().partition_of(read.command.key, read.ephemeral);
+  const Time until = wanted.until;
+  // The reader's earlier read has taken this key too.
+  const LockRequest write{{.client = turn.client, .validates = true}, wanted.ranges};
+  if (const LockTable* table = locks_.table(partition); table && table->rank_of(write)) return true;
+  wanted.terms = locks_.turn_terms(wanted.ranges[0].from, turn.age, turn.client);
+  // The holder of a later key would wait for this one, so the turn takes all its keys now.
+  for (const auto& [range, claim] : turn.restart.claims)
+    if (range.first != wanted.ranges[0].from) wanted.ranges.push_back({range.first});
+  if (wanted.ranges.size() > 1 && !read.ephemeral) return claim_turn(s, wanted);
+  if (lock(s, partition, std::move(wanted)).end != TxnLocks::End::kGranted) return false;
+  const CheckedRead key{partition::position_of(read.command.key), {}, kLatest};
+  if (read.ephemeral)
+    await_ephemeral_writes(s, read.command.key, until);
+  else
+    (void)newest_version(s, partition, {key}, turn.age, until);
+  return true;
+}
+
 // The read is as valid without its turn, so no failure of the first steps ends it.
 Result<Response> AutomaticLocks::read_in_turn(Suspend s, Call& call, Time deadline) {
   Request& request = call.request;
-  const PartitionId partition =
-      service_.view().partition_of(request.command.key, request.ephemeral);
   const Time until = now() + std::min(kWaitMax, (deadline - now()) / 4);
-  LockRequest wanted = read_lock(request, {}, 0, until);
+  LockRequest wanted = read_lock(request, {}, until);
   const std::string position = wanted.ranges[0].from;
   if (const auto turn = locks_.take_turn(position, reader_of(request))) {
     SOMETIMES(read_gets_a_turn);
-    wanted.terms = locks_.turn_terms(position, *turn);
-    // The holder of a later key would wait for this one, so the turn takes all its keys now.
-    const Turn::Keys& keys = turn->keys;
-    bool is_granted = false;
-    if (request.ephemeral) {
-      if (keys) wanted.ranges.clear();
-      for (size_t i = 0; keys && i < keys->size(); ++i) wanted.ranges.push_back({(*keys)[i]});
-      is_granted = lock(s, partition, std::move(wanted)).end == TxnLocks::End::kGranted;
-      if (is_granted) await_ephemeral_writes(s, request.command.key, until);
-    } else if (keys) {
-      is_granted = claim_turn(s, *turn, until);
-    } else {
-      is_granted = lock(s, partition, std::move(wanted)).end == TxnLocks::End::kGranted;
-      const CheckedRead key{partition::position_of(request.command.key), {}, kLatest};
-      if (is_granted) (void)newest_version(s, partition, {key}, {}, until);
-    }
-    if (!is_granted) locks_.keep_place(position, *turn);
+    if (!take_turn(s, request, *turn, std::move(wanted))) locks_.keep_place(position, *turn);
     locks_.on_read_in_turn(position);
   }
   request.own = true;

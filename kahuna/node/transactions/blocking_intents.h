@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/node/lock_table/transaction_wait.h"
 #include "kahuna/node/transactions/txn_messages.h"
 #include "runtime/sync.h"
 
@@ -41,6 +42,12 @@ class BlockingIntents {
   // A partition of this loop has resolved intents of that transaction.
   void on_resolved(const partition::TransactionName& name);
 
+  // For each intent, its oldest waiter.
+  void add_waits(std::vector<TransactionWait>& waits) const {
+    for (const auto& [name, blocker] : blockers_)
+      if (blocker.oldest && !blocker.waiting.empty())
+        waits.push_back({blocker.oldest, blocker.txn.age});
+  }
   size_t waiters() const { return std::max(waiting_, blockers_.size()); }
   size_t waiting_bytes() const { return waiting_bytes_; }
 

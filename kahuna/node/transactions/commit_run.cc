@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kahuna/node/ordering/prepare_times.h"
+#include "kahuna/node/transactions/write_locks.h"
 #include "kahuna/txn/receipts.h"
 #include "runtime/check.h"
 #include "runtime/deadline.h"
@@ -156,8 +157,8 @@ Request CommitRun::prepare_request(Writes writes, const Record* record, bool is_
     }
     const auto its_anchor = bytes_in(builder, anchor());
     return txn::CreatePrepare(builder, age_.value(), its_anchor, builder.CreateVector(list),
-                              all_keys, body_.session(), command.operation.client, body_.restarts(),
-                              is_piece, extent, takes_time);
+                              all_keys, body_.session(), client_of(body_, command.operation),
+                              body_.restarts(), is_piece, extent, takes_time);
   });
   Request request =
       txn_request(partition::kPrepare, id_, record ? anchor() : text_of(writes.front()->key()),

@@ -17,21 +17,10 @@ Speculation::Key* Speculation::find(std::string_view position) {
   return found == keys_.end() ? nullptr : &found->second;
 }
 
-void Speculation::update_turns(Key& key, const auto& change) {
-  bytes_ -= key.turns.bytes();
-  change(key.turns);
-  bytes_ += key.turns.bytes();
-}
-
-const Speculation::Key* Speculation::find_open(std::string_view position, Time now) const {
-  const auto found = empty(now) ? keys_.end() : keys_.find(position);
-  if (found == keys_.end()) return nullptr;
-  const Key& key = found->second;
-  return now < key.contended_until && key.paid_at <= now + kCredit ? &key : nullptr;  // SPC2
-}
-
 bool Speculation::allows(std::string_view position, Time now) const {
-  return find_open(position, now) != nullptr;
+  const auto found = empty(now) ? keys_.end() : keys_.find(position);
+  return found != keys_.end() && now < found->second.contended_until &&
+         found->second.paid_at <= now + kCredit;  // SPC2
 }
 
 Duration Speculation::lasts(std::string_view position, Time now) const {
@@ -70,35 +59,7 @@ void Speculation::on_conflict(std::string_view position, Time now) {
     key = &keys_[std::string(position)];
     bytes_ += kEntryBytes + position.size();
   }
-  if (now >= key->contended_until) update_turns(*key, [](EarnedTurns& turns) { turns = {}; });
   until_ = key->contended_until = now + kRemembered;
-}
-
-void Speculation::add_turn(std::string_view position, Time now, Turn turn) {
-  on_conflict(position, now);
-  update_turns(*find(position), [&](EarnedTurns& turns) { turns.add(std::move(turn)); });
-}
-
-bool Speculation::has_turn(std::string_view position, Time now, uint64_t reader) const {
-  const Key* key = find_open(position, now);
-  return key != nullptr && key->turns.has(reader);
-}
-
-std::optional<Turn> Speculation::take_turn(std::string_view position, Time now, uint64_t reader) {
-  std::optional<Turn> turn;
-  if (find_open(position, now) != nullptr)
-    update_turns(*find(position), [&](EarnedTurns& turns) { turn = turns.take(reader); });
-  return turn;
-}
-
-void Speculation::keep_place(std::string_view position, const Turn& turn) {
-  if (Key* key = find(position))
-    update_turns(*key, [&](EarnedTurns& turns) { turns.keep_place(turn); });
-}
-
-bool Speculation::has_wide_turns(std::string_view position) const {
-  const auto found = keys_.find(position);
-  return found != keys_.end() && found->second.turns.are_wide();
 }
 
 void Speculation::on_read(std::string_view position, Time now) {

@@ -13,7 +13,6 @@
 #include <string_view>
 
 #include "kahuna/node/lock_table/lock_rules.h"
-#include "kahuna/node/transactions/earned_turns.h"
 #include "runtime/time.h"
 
 namespace kahuna::node {
@@ -38,14 +37,6 @@ class Speculation {
 
   // A write of the key has met a conflict.
   void on_conflict(std::string_view position, Time now);
-  // A conditional write has earned a turn at the key.
-  void add_turn(std::string_view position, Time now, Turn turn);
-  // As in EarnedTurns.
-  bool has_turn(std::string_view position, Time now, uint64_t reader) const;
-  std::optional<Turn> take_turn(std::string_view position, Time now, uint64_t reader);
-  void keep_place(std::string_view position, const Turn& turn);
-  // Whether turns of several keys were earned at the key lately.
-  bool has_wide_turns(std::string_view position) const;
   // A turn also holds keys that its client may never read. These count for no waste.
   void on_read(std::string_view position, Time now);
   bool was_read(std::string_view position, Time since) const;
@@ -63,13 +54,9 @@ class Speculation {
     Duration usual;  // the longest of the recent used locks
     Time paid_at;    // SPC2: the unused time so far is a tenth of the time until then
     std::optional<Time> unused_since;
-    EarnedTurns turns;
     Time read_at;  // under a turn
   };
   Key* find(std::string_view position);
-  // Runs `change` on the key's turns, and counts their memory.
-  void update_turns(Key& key, const auto& change);
-  const Key* find_open(std::string_view position, Time now) const;
 
   std::map<std::string, Key, std::less<>> keys_;
   size_t bytes_ = 0;

@@ -61,6 +61,10 @@ const LockTable* TxnLocks::table(PartitionId partition) const {
   return found == tables_.end() || found->second.empty() ? nullptr : &found->second;
 }
 
+void TxnLocks::add_waits(std::vector<TransactionWait>& waits) const {
+  for (const auto& [partition, table] : tables_) table.add_waits(waits, now());
+}
+
 bool TxnLocks::is_locked(PartitionId partition, LockRequest write) {
   const LockTable* its = table(partition);
   if (!write.terms.age) write.terms.age = kYoungest;
@@ -72,21 +76,21 @@ void TxnLocks::acquire(PartitionId partition, LockRequest request, Done done) {
   LockTerms& terms = request.terms;
   table.expire(now());
   resolve(table);
-  if (terms.kind == LockKind::kClaim) table.release(terms.owner);
+  // A later request must be younger. A client chooses the age, so only a plausible one counts.
+  if (txn::millis_of(terms.age) <= txn::millis_of(leaders_.now()) + 1000)
+    last_age_ = std::max(last_age_, terms.age);
+  if (request.replaces) table.release(terms.owner);
   table.renew(terms.owner, now());
-  const bool is_optional = is_automatic(terms.kind) || terms.kind == LockKind::kWrite;
+  const bool is_optional = !is_explicit(terms.kind);
   if (is_optional && table.other_locks() >= kMax) terms.lasts = {};
-  if (terms.kind == LockKind::kWrite &&
-      std::ranges::any_of(table.locks_of(automatic_owner(terms.age)), [&](const auto& each) {
-        return each.second == LockKind::kClaim || table.has_waiters(each.first.from);
-      }))
-    mark(request.ranges, terms.restarts);
+  if (terms.kind == LockKind::kWrite && table.is_contended(automatic_owner(terms.age)))
+    mark(request.ranges);
 
   LockTable::Decision decision = table.lock(request, now());
   if (decision.verdict != LockVerdict::kWait || terms.no_wait) {
     ended_.emplace_back(std::move(done), outcome_of(decision, End::kRefused));
   } else if (table.waiters() >= kMax) {
-    const bool skips = is_automatic(terms.kind) || (is_optional && !decision.is_explicit);
+    const bool skips = terms.kind == LockKind::kAutomatic || (is_optional && !decision.is_explicit);
     ended_.emplace_back(std::move(done), outcome_of(decision, skips ? End::kSkipped : End::kFull));
   } else {
     note_wait(terms, decision);
@@ -127,9 +131,9 @@ OpenTransactions::Source TxnLocks::open_transactions() {
     for (const auto& [partition, table] : tables_)
       for (const LockTable::Holder& holder : table.holders())
         all.push_back({id_of(holder),
-                       holder.kind == LockKind::kFirm ? "session-locks"
-                       : is_automatic(holder.kind)    ? "automatic-locks"
-                                                      : "locks",
+                       holder.kind == LockKind::kFirm        ? "session-locks"
+                       : holder.kind == LockKind::kAutomatic ? "automatic-locks"
+                                                             : "locks",
                        now() - holder.since, holder.locks, holder.waiters,
                        partition::first_key_at(holder.position)});
   };
@@ -156,17 +160,12 @@ void TxnLocks::renew(PartitionId partition, Timestamp age, const std::vector<Loc
   update(partition, [&](LockTable& its) {
     if (ranges.empty()) return its.renew_wide(automatic_owner(age), now());
     for (const LockRange& range : ranges) its.renew(age, range, now());
-    for (const auto& [range, kind] : its.locks_of(automatic_owner(age))) {
+    for (const LockRange& range : its.locks_of(automatic_owner(age))) {
       reads_.pause(range.from, now() + kShortLock);
       turns_.pause(range.from, now() + kShortLock);
-      dismiss(its, range.from, LockKind::kRead);
-      dismiss(its, range.from, LockKind::kTurn);
+      for (const bool turns : {false, true}) dismiss(its, range.from, turns);
     }
   });
-}
-
-void TxnLocks::shorten(PartitionId partition, const LockRequest& request) {
-  update(partition, [&](LockTable& its) { its.shorten(request, now()); });
 }
 
 void TxnLocks::hold_wide(PartitionId partition, const LockOwner& owner, WideLock lock) {
@@ -199,10 +198,7 @@ void TxnLocks::serve(Request&& request, Callback<void(Response&&)> done) {
     return done(lock_response(
         its && its->is_held_by(owner, range.from) ? Answer::kDone : Answer::kNotSet, {}));
   if (its && its->explicit_locks() >= kMax) return done({.error = Outcome{End::kFull}.error()});
-  const Timestamp age = lock.age() != 0 ? Timestamp(lock.age()) : kYoungest;
-  // A client chooses the age, so only a plausible one counts.
-  if (txn::millis_of(age) <= txn::millis_of(leaders_.now()) + 1000)
-    last_age_ = std::max(last_age_, age);
+  const Timestamp age = lock.age() != 0 ? Timestamp(lock.age()) : new_age();
   const auto lasts_ms =
       static_cast<int64_t>(std::min<uint64_t>(lock.lasts_ms(), kLastsMax.millis()));
   const LockTerms terms{.kind = lock.firm() ? LockKind::kFirm : LockKind::kExplicit,
@@ -245,37 +241,31 @@ void TxnLocks::on_conflict(std::string_view key, const std::vector<LockRange>& w
   const auto found = std::ranges::find_if(
       written, [&](const LockRange& each) { return key_of_lock(each.from) == key; });
   if (found != written.end())
-    mark(written.size() <= kMarkedKeysMax ? written : std::vector{*found}, /*is_queued=*/false);
+    mark(written.size() <= kMarkedKeysMax ? written : std::vector{*found});
 }
 
-void TxnLocks::mark(const std::vector<LockRange>& written, bool is_queued) {
+void TxnLocks::mark(const std::vector<LockRange>& written) {
   if (written.size() > kMarkedKeysMax) return;
-  for (const LockRange& each : written) {
-    reads_.on_conflict(each.from, now());
-    if (is_queued) queued_.raise(each.from, 1, now());
-  }
+  for (const LockRange& each : written) reads_.on_conflict(each.from, now());
 }
 
 void TxnLocks::note_holds(LockTable& table) {
   for (const LockTable::Hold& hold : table.take_holds()) {
-    const bool is_turn = hold.kind == LockKind::kTurn;
+    const bool is_turn = hold.is_turn;
     Speculation& its = is_turn ? turns_ : reads_;
     if (hold.is_used) {
       its.on_used(hold.position, now() - hold.since);
       continue;
     }
-    if (is_turn && its.has_wide_turns(hold.position) && !its.was_read(hold.position, hold.since))
-      continue;
     SOMETIMES(automatic_lock_is_unused);
-    its.on_unused(hold.position, hold.since, now(), hold.has_waiters);
-    if (its.allows(hold.position, now())) continue;
-    dismiss(table, hold.position, is_turn ? LockKind::kTurn : LockKind::kRead);
-    if (!is_turn) table.shorten_waiters(hold.position, its.lasts(hold.position, now()));  // SPC2
+    const bool is_waste = !is_turn || its.was_read(hold.position, hold.granted);
+    its.on_unused(hold.position, hold.since, now(), is_waste && hold.has_waiters);
+    if (!its.allows(hold.position, now())) dismiss(table, hold.position, is_turn);  // SPC2
   }
 }
 
-void TxnLocks::dismiss(LockTable& table, const std::string& position, LockKind kind) {
-  for (const uint64_t number : table.waiters_at(position, kind)) {
+void TxnLocks::dismiss(LockTable& table, const std::string& position, bool turns) {
+  for (const uint64_t number : table.speculative_waiters(position, turns)) {
     SOMETIMES(read_leaves_the_queue_of_a_cold_key);
     table.drop(number);
     end_wait(number, {End::kSkipped});
@@ -284,37 +274,50 @@ void TxnLocks::dismiss(LockTable& table, const std::string& position, LockKind k
 
 // --- turns ---
 
-LockTerms TxnLocks::turn_terms(std::string_view position, const Turn& turn) const {
-  return {.kind = LockKind::kTurn,
-          .owner = kTurnOwner,
-          .age = turn.age,
+std::optional<Loss> TxnLocks::take_turn(std::string_view position, uint64_t reader) {
+  if (!turns_.allows(position, now())) return std::nullopt;
+  std::optional<Loss> turn = losses_.take(position, reader, now());
+  constexpr size_t kNamedReadersMax = 4096;
+  if (named_readers_.size() == kNamedReadersMax) named_readers_.clear();
+  if (turn && reader != 0) named_readers_.insert(reader);
+  if (turn && !turn->age) turn->age = new_age();
+  return turn;
+}
+
+LockTerms TxnLocks::turn_terms(std::string_view position, Timestamp age, uint64_t client) const {
+  return {.kind = LockKind::kAutomatic,
+          .owner = automatic_owner(age),
+          .age = age,
           .lasts = turns_.usual_length(position),
-          .depth = kLastClaimDepth,
-          .client = turn.client};
+          .is_speculative = true,
+          .is_turn = true,
+          .client = client};
 }
 
-Turn::Keys TxnLocks::turn_keys(const std::vector<LockRange>& ranges) {
-  std::vector<std::string> keys;
-  for (const LockRange& range : ranges) {
+void TxnLocks::on_conditional_write(const std::vector<LockRange>& ranges) {
+  for (const LockRange& range : ranges) turns_.on_late_write(range.from, now());
+}
+
+void TxnLocks::on_lost(PartitionId partition, const LockRequest& write) {
+  Loss loss{.client = write.terms.client,
+            .age = write.terms.age,
+            .is_offered = !named_readers_.contains(write.terms.client)};
+  std::set<std::string> here;
+  for (const LockRange& range : write.ranges) {
     if (!range.exclusive || !range.to.empty()) continue;
-    if (keys.size() == Turn::kKeysMax) return nullptr;
-    keys.push_back(range.from);
+    loss.restart.claims[{range.from, {}}].exclusive = true;
+    if (leaders_.owner_of(write.piece.empty() ? range.from : write.piece) == partition)
+      here.insert(range.from);
   }
-  std::ranges::sort(keys);
-  keys.erase(std::ranges::unique(keys).begin(), keys.end());
-  if (keys.size() < 2) return nullptr;
-  return std::make_shared<const std::vector<std::string>>(std::move(keys));
+  // The turn of a large write takes only the key that its client reads.
+  if (loss.restart.claims.size() > Losses::kJoinedKeysMax) loss.restart.claims.clear();
+  for (const std::string& position : here) turns_.on_conflict(position, now());
+  losses_.add({here.begin(), here.end()}, std::move(loss), now());
 }
 
-void TxnLocks::on_lost(const std::string& position, Turn turn, Time received) {
-  turns_.add_turn(position, now(), std::move(turn));
-  turns_.on_late_write(position, received);
-}
-
-void TxnLocks::on_won(PartitionId partition, const std::string& position) {
-  update(partition, [&](LockTable& its) { its.end_turn(position); });
-  // A turn must last until its write is applied.
-  turns_.on_late_write(position, now());
+void TxnLocks::on_won(PartitionId partition, const LockRequest& write) {
+  if (write.terms.rank) update(partition, [&](LockTable& its) { its.end_turn(write); });
+  on_conditional_write(write.ranges);  // a turn must last until its write is applied
 }
 
 // --- waiters ---

@@ -10,12 +10,13 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <set>
 
 #include "kahuna/node/api/activity.h"
 #include "kahuna/node/api/clients/open_transactions.h"
 #include "kahuna/node/api/request.h"
 #include "kahuna/node/lock_table/lock_table.h"
-#include "kahuna/node/transactions/contended_keys.h"
+#include "kahuna/node/transactions/losses.h"
 #include "kahuna/node/transactions/speculation.h"
 #include "runtime/host.h"
 #include "runtime/timer.h"
@@ -61,8 +62,7 @@ class TxnLocks {
 
   // Younger than all that this loop has given out or seen in a lock.
   Timestamp new_age();
-  // `done` runs once, perhaps inside this call. A claim
-  // replaces the owner's locks in the partition.
+  // `done` runs once, perhaps inside this call.
   void acquire(PartitionId partition, LockRequest request, Done done);
   // `is_unused`: the owner has ended without writing them.
   void release(PartitionId partition, const LockOwner& owner, bool is_unused = false);
@@ -71,8 +71,6 @@ class TxnLocks {
   // The client of a slow transaction lives. Reads that wait for its keys go on without a lock.
   // Without ranges it renews the reservation of that age.
   void renew(PartitionId partition, Timestamp age, const std::vector<LockRange>& ranges);
-  // The locks of the request end after `terms.lasts` at the latest.
-  void shorten(PartitionId partition, const LockRequest& request);
   void hold_wide(PartitionId partition, const LockOwner& owner, WideLock lock);
   // The owner's wide lock lasts that much longer at most.
   void end_wide(PartitionId partition, const LockOwner& owner, Duration after = {});
@@ -86,6 +84,7 @@ class TxnLocks {
 
   // Null: the partition has no locks and no waiters.
   const LockTable* table(PartitionId partition) const;
+  void add_waits(std::vector<TransactionWait>& waits) const;
   // Whether an explicit or firm lock blocks the write.
   bool is_locked(PartitionId partition, LockRequest write);
 
@@ -98,30 +97,27 @@ class TxnLocks {
   Duration read_lock_lasts(std::span<const LockRange> ranges) const {
     return reads_.lasts(ranges, now());
   }
-  // Whether transactions that restart have lately written it under a lock.
-  bool has_queue(std::string_view position) const { return queued_.score(position, now()) > 0; }
   // Counts a conflict. If `written` has the key, all of them are contended.
   void on_conflict(std::string_view key, const std::vector<LockRange>& written = {});
 
   bool has_turns() const { return !turns_.empty(now()); }
-  // As in EarnedTurns.
+  // As in Losses, while the key gives turns.
   bool has_turn(std::string_view position, uint64_t reader) const {
-    return turns_.has_turn(position, now(), reader);
+    return turns_.allows(position, now()) && losses_.has(position, reader, now());
   }
-  std::optional<Turn> take_turn(std::string_view position, uint64_t reader) {
-    return turns_.take_turn(position, now(), reader);
+  std::optional<Loss> take_turn(std::string_view position, uint64_t reader);
+  // The read has waited in vain. Its client keeps its place for the next one.
+  void keep_place(std::string position, Loss turn) {
+    losses_.add({std::move(position)}, std::move(turn), now());
   }
-  void keep_place(std::string_view position, const Turn& turn) {
-    turns_.keep_place(position, turn);
-  }
-  LockTerms turn_terms(std::string_view position, const Turn& turn) const;
+  LockTerms turn_terms(std::string_view position, Timestamp age, uint64_t client) const;
   void on_read_in_turn(std::string_view position) { turns_.on_read(position, now()); }
-  // The exclusive ones. Null: there is one, or there are too many.
-  static Turn::Keys turn_keys(const std::vector<LockRange>& ranges);
-  // A conditional write has failed, and earns the turn. It arrived at `received`.
-  void on_lost(const std::string& position, Turn turn, Time received);
-  // A conditional write has held, and ends the turn at the key.
-  void on_won(PartitionId partition, const std::string& position);
+  // A conditional write of these keys arrives, or has failed before it could arrive.
+  void on_conditional_write(const std::vector<LockRange>& ranges);
+  // The conditional write has failed. It earns a turn at its exclusive keys in this partition.
+  void on_lost(PartitionId partition, const LockRequest& write);
+  // A conditional write has held, and ends the turn of its rank.
+  void on_won(PartitionId partition, const LockRequest& write);
 
   size_t tables() const { return tables_.size(); }
   size_t waiters() const { return waiters_.size(); }
@@ -135,11 +131,11 @@ class TxnLocks {
   };
 
   Time now() const { return host_.clock->now(); }
-  void mark(const std::vector<LockRange>& written, bool is_queued);
+  void mark(const std::vector<LockRange>& written);
   void note_wait(const LockTerms& terms, const LockTable::Decision& blocked);
   void note_holds(LockTable& table);
-  // The waiters of that kind go on without a lock.
-  void dismiss(LockTable& table, const std::string& position, LockKind kind);
+  // The key's speculative waiters go on without a lock: those for turns, or all others.
+  void dismiss(LockTable& table, const std::string& position, bool turns);
   // Runs `change` on the partition's table, if it has one, and ends the waits that can end.
   void update(PartitionId partition, const auto& change);
   void end_wait(uint64_t number, Outcome outcome);
@@ -157,7 +153,8 @@ class TxnLocks {
   std::deque<std::pair<Done, Outcome>> ended_;
   bool is_notifying_ = false;
   Speculation reads_, turns_;
-  ContendedKeys queued_{1};  // by position
+  Losses losses_;                     // by position
+  std::set<uint64_t> named_readers_;  // their losses are not offered to other reads
   uint64_t next_ = 1;
   Timestamp last_age_;
   Timer timer_{*host_.clock};

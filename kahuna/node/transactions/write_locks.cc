@@ -48,6 +48,13 @@ std::string key_of_lock(std::string position) {
   return partition::first_key_at(position);
 }
 
+uint64_t client_of(const txn::Transaction& body, const OperationId& commit) {
+  const auto* receipts = body.receipts();
+  const txn::Id* id =
+      receipts && receipts->size() == 1 && body.session() == 0 ? receipts->Get(0)->id() : nullptr;
+  return id ? id->client() : commit.client;
+}
+
 LockRequest lock_request_of(const partition::Command& command, bool ephemeral) {
   LockRequest request{.terms = {.kind = LockKind::kWrite,
                                 .owner = {command.operation.client, command.operation.sequence},
@@ -63,7 +70,6 @@ LockRequest lock_request_of(const partition::Command& command, bool ephemeral) {
   };
   const auto add_transaction = [&](const auto& body, uint64_t client) {
     terms.age = Timestamp(body.age());
-    terms.may_wound = body.age() != 0;
     terms.session = {client, body.session()};
     terms.restarts = body.restarts();
     terms.is_of_other_protocol = true;
@@ -80,6 +86,7 @@ LockRequest lock_request_of(const partition::Command& command, bool ephemeral) {
     terms.is_prepare = true;
     if (const auto body = Body<txn::Prepare>::read(command.body)) {
       add_transaction(**body, (*body)->client());
+      terms.client = (*body)->client();
       terms.is_piece = (*body)->is_piece();
       if (terms.is_piece) terms.lasts = {};
     }
@@ -90,9 +97,7 @@ LockRequest lock_request_of(const partition::Command& command, bool ephemeral) {
     terms.is_of_other_protocol = is_of_other_protocol(command);
   } else if (const auto body = Body<txn::Transaction>::read(command.body)) {
     add_transaction(**body, command.operation.client);
-    // A node commits a plan over several partitions under an id of its own.
-    if (const auto* receipts = (*body)->receipts(); receipts && receipts->size() == 1)
-      if (const txn::Id* id = receipts->Get(0)->id()) terms.client = id->client();
+    terms.client = client_of(**body, command.operation);
     terms.validates |= !all((*body)->reads()).empty() || !all((*body)->conditions()).empty();
     for (const txn::Condition* condition : all((*body)->conditions()))
       add(view_of(condition->key()), false);

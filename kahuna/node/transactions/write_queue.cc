@@ -53,6 +53,11 @@ void WriteQueue::admit(Write& write, Callback<void(std::optional<Response>)> the
   if (!write.age) write.age = request.terms.age ? request.terms.age : locks_.new_age();
   request.terms.age = write.age;
   request.until = write.until;
+  if (const LockTable* table = locks_.table(write.partition);
+      table && (request.terms.session.session != 0 || is_optimistic(request.terms)))
+    request.terms.rank = table->rank_of(request);
+  if (locks_.has_turns() && is_optimistic(request.terms))
+    locks_.on_conditional_write(request.ranges);
   const bool is_transaction = kind.keys == partition::KeyPlace::kInWrites;
   if ((is_transaction || request.terms.validates) && !request.terms.is_piece)
     await_outcome(write, request);
@@ -65,7 +70,7 @@ void WriteQueue::admit(Write& write, Callback<void(std::optional<Response>)> the
   locks_.acquire(
       write.partition, std::move(request),
       [this, is_prepare, then = std::move(then)](const TxnLocks::Outcome& outcome) mutable {
-        CHECK(is_prepare || outcome.end != TxnLocks::End::kRefused);  // LR8
+        CHECK(is_prepare || outcome.end != TxnLocks::End::kRefused);  // LR4
         then(refusal_after(outcome));
       });
 }
@@ -109,18 +114,8 @@ void WriteQueue::admit_resolution(Write& write, Callback<void(std::optional<Resp
 }
 
 void WriteQueue::await_outcome(Write& write, const LockRequest& request) {
-  // A transaction that cannot claim keeps the locks of its reads for its next attempt.
-  LockRequest kept{.terms = {.kind = LockKind::kRead,
-                             .owner = automatic_owner(write.age),
-                             .age = write.age,
-                             .lasts = kShortLock / 2,
-                             .validates = true},
-                   .until = write.until};
-  if (const LockTable* table = locks_.table(write.partition); table && !request.terms.restarts)
-    for (auto& [range, kind] : table->locks_of(kept.terms.owner))
-      kept.ranges.push_back(std::move(range));
   const bool is_plan = is_optimistic(request.terms) && has_conditions(write.command);
-  write.on_reply = [this, &write, request = request, kept = std::move(kept),
+  write.on_reply = [this, &write, request = request,
                     is_plan](const Result<partition::Reply>& reply) {
     const std::string_view body = reply ? std::string_view(reply->body) : "";
     if (reply && is_optimistic(request.terms)) note_conditions(write, request, *reply, is_plan);
@@ -128,11 +123,8 @@ void WriteQueue::await_outcome(Write& write, const LockRequest& request) {
         body.starts_with(static_cast<char>(partition::Verdict::kPrepared)))
       return;
     if (reply && reply->outcome == partition::Outcome::kNotSet &&
-        !partition::conflict_in(body).empty()) {
+        !partition::conflict_in(body).empty())
       locks_.on_conflict(partition::conflict_in(body), request.ranges);
-      if (!kept.ranges.empty())
-        locks_.acquire(write.partition, kept, [](const TxnLocks::Outcome&) {});
-    }
     locks_.release(write.partition, request.terms.owner);
   };
 }
@@ -145,18 +137,11 @@ void WriteQueue::note_conditions(const Write& write, const LockRequest& request,
       partition::properties_of(write.command.kind).keys != partition::KeyPlace::kInWrites;
   const bool has_lost = is_plan ? has_failed_conditions(reply)
                                 : is_plain && reply.outcome == partition::Outcome::kNotSet;
-  const bool has_held = !has_lost && reply.outcome == partition::Outcome::kDone;
-  if ((!has_lost && (!has_held || !locks_.has_turns())) || request.ranges.size() > 2 * kTurnsMax)
-    return;
-  const Turn turn{write.age, write.command.operation.client,
-                  has_lost ? TxnLocks::turn_keys(request.ranges) : nullptr};
-  for (const LockRange& range : request.ranges) {
-    if (!range.exclusive) continue;
-    if (has_held)
-      locks_.on_won(write.partition, range.from);
-    else
-      locks_.on_lost(range.from, turn, write.command.received);
-  }
+  if (request.ranges.size() > 2 * kTurnsMax) return;
+  if (has_lost)
+    locks_.on_lost(write.partition, request);
+  else if (reply.outcome == partition::Outcome::kDone && locks_.has_turns())
+    locks_.on_won(write.partition, request);
 }
 
 }  // namespace kahuna::node

@@ -42,6 +42,7 @@ class Observers::Watcher final : public node::Observer {
   void on_step(const raft::Replica& replica) override {
     for (ClusterListener* listener : all_.listeners_) listener->step(node_, replica);
     if (const node::NodeView* view = all_.views_[node_]) all_.check_floor(node_, *view);
+    all_.observe_waits();
     if (auto wrong = journal_.on_step(replica))
       all_.run_.report("journal", machine_.name + ": " + *wrong);
     all_.losses_.on_step(node_, replica);
@@ -233,6 +234,15 @@ void Observers::before_start(size_t node) {
 void Observers::on_open(size_t node, const node::NodeView& view) {
   check_floor(node, view);
   if (view.loop() == 0) views_[node] = &view;
+}
+
+void Observers::observe_waits() {
+  const Time now = workload_.now();
+  if (!waits_.is_due(now)) return;
+  std::vector<node::TransactionWait> waits;
+  for (size_t node = 0; node < nodes_.size(); ++node)
+    if (views_[node] && nodes_[node].node) nodes_[node].node->add_waits(waits);
+  waits_.observe(now, waits);
 }
 
 void Observers::check_floor(size_t node, const node::NodeView& view) {

@@ -13,6 +13,7 @@
 #include "sim/cluster/observers/lineage.h"
 #include "sim/cluster/observers/loss_checker.h"
 #include "sim/cluster/observers/read_checker.h"
+#include "sim/cluster/observers/wait_checker.h"
 
 namespace kahuna::sim {
 
@@ -49,6 +50,7 @@ class Observers {
   void listen(ClusterListener* listener) { listeners_.push_back(listener); }
   void unlisten(ClusterListener* listener) { std::erase(listeners_, listener); }
   const Lineage& lineage() const { return lineage_; }
+  const WaitChecker& waits() const { return waits_; }
   uint64_t moments(size_t node, Moment moment) const;
   uint64_t applied_entries() const { return applies_.applied(); }
 
@@ -62,6 +64,7 @@ class Observers {
   class Watcher;
 
   void check_floor(size_t node, const node::NodeView& view);
+  void observe_waits();
 
   World& world_;
   const ClusterOptions& options_;
@@ -84,6 +87,7 @@ class Observers {
   Deadlines deadlines_;
   DowntimeChecker downtime_{options_.has_wrong_clock};
   IndexChecker indexes_;
+  WaitChecker waits_;
   std::map<std::pair<size_t, Moment>, uint64_t> moments_;
   std::vector<ClusterListener*> listeners_;
   std::vector<std::unique_ptr<node::Observer>> watchers_{options_.nodes};

@@ -4,7 +4,7 @@ All reads see one snapshot, which an explicit lock moves to the present. The com
 if the reads still hold. A transaction that only reads ends without a request, unless it has several
 snapshots or an uncertain read (kahuna/node/transactions/read_confirmation.h). Ephemeral keys have
 no snapshots, so each of their reads checks the earlier ones. Contended keys are locked
-(kahuna/node/transactions/README.md). A read that shows a due key is repeated at a later timestamp
+(docs/internals/transactions.md). A read that shows a due key is repeated at a later timestamp
 (kahuna/node/expiry/README.md).
 """
 
@@ -295,7 +295,9 @@ class Transaction:
         at = request.at = request.at or self._at
         begun, locks = self._reads_begun, self._locks_taken
         # With an age it aborts younger transactions, which may be waiting for its keys.
-        if self._restart.is_reserved or self._explicit.session:
+        held = self._claims.held
+        holds_others = bool(held) and (position_of(request.key), b"") not in held
+        if self._restart.is_reserved or self._explicit.session or holds_others:
             request.age = self._claims.age
         response = await self._call_queued(request)
         if at == FRESH:

@@ -7,7 +7,6 @@
 #include "kahuna/gateway/redis/execution/context.h"
 #include "kahuna/node/client/router_sender.h"
 #include "kahuna/node/lock_table/lock_rules.h"
-#include "kahuna/partition/format/position.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
@@ -24,9 +23,8 @@ node::RouterSender make_sender(Cluster& cluster) {
 }
 
 txn::ClaimSet claims_of(const Turn& turn, bool are_held) {
-  txn::ClaimSet claims;
-  for (const std::string& key : turn.keys)
-    claims[{partition::position_of(key), {}}] = {.exclusive = true, .held = are_held};
+  txn::ClaimSet claims = turn.claims;
+  for (auto& [range, claim] : claims) claim.held = are_held;
   return claims;
 }
 
@@ -96,8 +94,7 @@ Result<std::vector<Watched>> watch(Suspend s, ServerContext& context, Watcher& w
       make_counted<MemoryAccount>(cluster.service.budget(), MemoryAccount::Kind::kSignedIn));
   sender.charge->set_abandoned_check([client = s.charge()] { return client->is_abandoned(); });
   if (!watcher.turn)
-    if (auto turn = context.port->turns.take(names, watcher.has_lost, cluster.host.clock->now())) {
-      watcher.has_lost = false;
+    if (auto turn = context.port->turns.take(names, watcher.client, cluster.host.clock->now())) {
       if (!turn->is_own || watcher.failures.count == 0)
         watcher.failures = {.began = cluster.host.clock->now()};
       turn->age = watcher.failures.age;
@@ -150,8 +147,7 @@ Result<Replies> submit_watched(Suspend s, ServerContext& context, Watcher& watch
     on_turn_failed(turns, watcher.failures, *turn, clock.now());
   else
     watcher.failures = {};
-  watcher.has_lost = replies && !*replies && may_write;
-  if (watcher.has_lost) turns.on_lost(keys_of(unit), clock.now());
+  if (replies && !*replies && may_write) turns.on_lost(keys_of(unit), watcher.client, clock.now());
   return replies;
 }
 

@@ -15,7 +15,7 @@ namespace kahuna::gateway::redis {
 
 // The state of a connection that outlasts its watches. Its commands' fibers share it.
 struct Watcher {
-  bool has_lost = false;  // its last EXEC has failed for a watched key
+  uint64_t client = 0;  // names it in WatchTurns
   // Its own turns that have failed in a row, and are not charged yet (WT4).
   struct Failures {
     int count = 0;
