@@ -5,6 +5,7 @@
 
 #include "kahuna/client/scripts.h"
 #include "kahuna/client/transactions.h"
+#include "sim/frontends/http/connection.h"
 #include "sim/scenarios/own_clients.h"
 #include "sim/scenarios/scenario.h"
 
@@ -203,6 +204,71 @@ void body_waits_for_its_own_claim(Stage& s) {
   s.must("the transaction commits", clients.succeeds(ended));
 }
 
+std::vector<std::string> keys_of_two_partitions(Stage& s, std::string_view prefix) {
+  std::vector<std::string> keys;
+  for (size_t i = 0; keys.size() < 2; ++i)
+    if (std::string key = fmt::format("{}{}", prefix, i); s.owner(key) == keys.size() + 1)
+      keys.push_back(std::move(key));
+  return keys;
+}
+
+// An older transaction has an intent at the first key, and waits for a session's firm lock on the
+// second. The session then wants the first key too.
+void session_closes_a_cycle(Stage& s) {
+  s.stop_clients();
+  s.settle();
+  s.settle(2);
+  const std::vector<std::string> keys = keys_of_two_partitions(s, "cycle");
+  OwnClients clients(s, {0});
+  const auto runs = std::make_shared<int>();
+  const auto ended = clients.start(
+      0, [keys, runs](Suspend fiber, Host& host, client::Client& client) -> Result<std::string> {
+        const auto body = [&](Suspend, client::Transaction& txn) -> Result<> {
+          RETURN_IF_ERROR(txn.get(fiber, keys[0]));
+          if (++*runs == 1) fiber.sleep_until(host.clock->now() + Duration::seconds(1));
+          for (const std::string& key : keys) txn.put(key, "transaction");
+          return {};
+        };
+        RETURN_IF_ERROR(client::run(fiber, host, client, {.timeout = Duration::seconds(30)}, body));
+        return "";
+      });
+  s.until("the transaction begins", [&] { return *runs > 0; });
+
+  std::unique_ptr<http::Connection> rest;
+  s.as_client([&](Host& host) {
+    rest = http::Connection::open(host, {s.address(0).host, kHttpPort}, nullptr, /*is_http2=*/true);
+  });
+  int operations = 0;
+  const auto post = [&](const std::string& route, const std::string& fields) {
+    const auto exchange = std::make_shared<http::Exchange>(http::Exchange{
+        .path = "/v1/kv/" + route,
+        .headers = {{"content-type", "application/json"}},
+        .output = fmt::format(R"({{"coordinatorKey":"c","durability":1,"operationIdLow":{},{}}})",
+                              ++operations, fields)});
+    s.as_client([&](Host&) { rest->send(exchange); });
+    s.must(
+        route + " waits for no timer", [&] { return exchange->end != http::Exchange::End::kOpen; },
+        Duration::seconds(1));
+    return exchange->body;
+  };
+  const std::string begun = post("start-tx-session", R"("timeout":60000,"lockingType":0)");
+  const size_t from = std::min(begun.find(R"("transactionId")"), begun.size());
+  const std::string id = begun.substr(from, begun.find('}', from) + 1 - from);
+  const auto set = [&](const std::string& key) {
+    const std::string reply =
+        post("try-set", fmt::format(R"({},"key":"{}","value":"MQ==")", id, key));
+    s.must("the session writes: " + reply, reply.contains(R"("type":0)"));
+  };
+  set(keys[1]);
+  s.must_hit("the transaction waits for the session", "write_waits_for_a_lock");
+  s.run(Duration::millis(300));
+  set(keys[0]);
+  post("commit-tx-session", id);
+  s.must("the transaction commits", clients.succeeds(ended));
+  s.prove("the session has aborted an attempt", *runs > 1);
+  s.as_client([&](Host&) { rest.reset(); });
+}
+
 // While it is stopped, all clients that are created on it get the same ids.
 struct StoppableClock final : Clock {
   Clock* real = nullptr;
@@ -220,10 +286,7 @@ struct StoppableClock final : Clock {
 void commit_reuses_an_id(Stage& s) {
   s.settle();
   s.settle(2);
-  std::vector<std::string> keys;
-  for (size_t i = 0; keys.size() < 2; ++i)
-    if (std::string key = fmt::format("reused{}", i); s.owner(key) == keys.size() + 1)
-      keys.push_back(std::move(key));
+  const std::vector<std::string> keys = keys_of_two_partitions(s, "reused");
   StoppableClock clock;
   std::set<uint64_t> draws;
   std::unique_ptr<client::Client> client;
@@ -252,6 +315,11 @@ void commit_reuses_an_id(Stage& s) {
 constexpr Scenario kTransactionsScenarios[] = {
     {"txn-own-claim", "a body writes a claimed key outside of its transaction",
      "slow-disk-after-ms=0", "", body_waits_for_its_own_claim},
+    {"txn-firm-cycle",
+     "a session with a firm lock reads an intent of an older transaction that waits for it",
+     "groups=2,all-ports=on,rate=0,disk.kind=fast,disk.tail_per_million=0,slow-disk-after-ms=0,"
+     "http-idle-ms=60000,operation-records-max=65536,retention=100s",
+     "", session_closes_a_cycle},
     {"txn-reused-id", "a commit over two partitions has the request id of an earlier put",
      "groups=2,slow-disk-after-ms=0", "", commit_reuses_an_id},
     {"txn-slow-bucket", "a slow transaction that names its bucket reads a busy key",

@@ -35,12 +35,12 @@ LOADS: list[type[Load]] = [
 class Upgrade:
     """Takes a running cluster of the release through its stages. Verbs use the new program."""
 
-    def __init__(self, cluster: Cluster, new: pathlib.Path) -> None:
+    def __init__(self, cluster: Cluster, new: pathlib.Path, loads: list[type[Load]]) -> None:
         self.cluster, self.old, self.new = cluster, cluster.program, new
         cluster.program = new
         until(f"all nodes have level {LAST.level}", lambda: self.levels() == {LAST.level})
         until("the keyspace serves", Caller(cluster.addresses("etcd")).serves)
-        self.loads = [kind(cluster) for kind in LOADS]
+        self.loads = [kind(cluster) for kind in loads]
 
     def levels(self) -> set[int]:
         return {each["status"]["level"] for each in self.cluster.json("status", "--timeout", TIMEOUT_S)}
@@ -127,7 +127,7 @@ def main() -> int:
     with tempfile.TemporaryDirectory(prefix="kahuna-released-") as scratch:
         old = require_program(LAST.commit, pathlib.Path(scratch))
         with Cluster(old, protocols=["redis", "etcd"], flags=["--partitions", 2, "--balance", "off"]) as cluster:
-            Upgrade(cluster, pathlib.Path(sys.argv[1]).absolute()).run()
+            Upgrade(cluster, pathlib.Path(sys.argv[1]).absolute(), LOADS).run()
     return 0
 
 

@@ -8,8 +8,8 @@ namespace {
 
 using namespace literals;
 
-node::TransactionWait waits_for(uint64_t waiter, uint64_t holder, bool is_firm = false) {
-  return {Timestamp(waiter), Timestamp(holder), is_firm};
+node::TransactionWait waits_for(uint64_t waiter, uint64_t holder) {
+  return {Timestamp(waiter), Timestamp(holder)};
 }
 
 // The waits begin at second 10.
@@ -27,12 +27,6 @@ TEST(WaitChecker, AnOlderTransactionWaitsOnlyForTheGraceAndADecision) {
   EXPECT_FALSE(is_rejected({waits_for(1, 2)}, 280_ms));
   EXPECT_TRUE(is_rejected({waits_for(1, 2)}, 300_ms));
   EXPECT_FALSE(is_rejected({waits_for(2, 1)}, 5_s));
-}
-
-TEST(WaitChecker, AFirmLockMayStopAnOlderTransactionUnlessTheyFormACycle) {
-  const node::TransactionWait firm = waits_for(1, 3, /*is_firm=*/true);
-  EXPECT_FALSE(is_rejected({firm, waits_for(3, 2)}, 5_s));
-  EXPECT_TRUE(is_rejected({firm, waits_for(3, 2), waits_for(2, 1)}, 5_s));
 }
 
 TEST(WaitChecker, OnlyTheHealthyPeriodCounts) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kahuna/node/client/router_sender.h"
+#include "kahuna/node/lock_table/lock_rules.h"
 #include "kahuna/partition/state/kinds.h"
 
 namespace kahuna::gateway::compat {
@@ -15,6 +16,7 @@ void SessionClient::ask(txn::Request request, Callback<void(Result<txn::Reply>)>
   Time deadline = cluster_.deadline();
   const bool ends =
       kind == partition::kCommit || kind == partition::kTxnStage || kind == partition::kTxnUnlock;
+  if (is_oldest_ && !request.writes) request.age = node::kOldestAge;
   if (!ends) deadline = std::min(deadline, until_);
   node::RouterSender client(
       cluster_.router, random_, operation_, [this] { return cluster_.next_operation(); },

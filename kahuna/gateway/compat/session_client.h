@@ -21,6 +21,8 @@ class SessionClient final : public txn::RequestSender {
   void extend(Time until) { until_ = until; }
   // Makes its commits ignore locks. Only for ephemeral keys.
   void pass_locks() { passes_locks_ = true; }
+  // Even older transactions wait for a firm lock, with their intents. So the session's reads abort these from now on.
+  void on_firm_lock() { is_oldest_ = true; }
 
   std::shared_ptr<MemoryCharge> charge;  // for the data that is read; may be null
 
@@ -30,7 +32,7 @@ class SessionClient final : public txn::RequestSender {
   const bool ephemeral_;
   Time until_;
   RandomStream random_;
-  bool passes_locks_ = false;
+  bool passes_locks_ = false, is_oldest_ = false;
 };
 
 }  // namespace kahuna::gateway::compat

@@ -97,6 +97,7 @@ Held Session::lock_positions(Suspend s, const std::string& key, std::string from
   }
   locked_.try_emplace(std::move(from) + to, key).first->second.is_exclusive |= exclusive;
   durable_->took_lock(number_);
+  if (!options_.yields) durable_client_.on_firm_lock();
   return {};
 }
 

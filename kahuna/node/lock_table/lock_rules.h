@@ -17,7 +17,7 @@
 //
 //   LR5 a program may hold an explicit lock for long, so an automatic lock waits only until that one is kShortLock old.
 //       Any write or explicit lock takes a lock that yields;
-//   LR6 a firm lock is never taken. Its session waits for no lock, and its write ranks as the oldest;
+//   LR6 a firm lock is never taken. Its session waits for no lock, and its reads and writes rank as the oldest;
 //   LR7 a reservation and a barrier are granted at once, and delay only writes. A write waits only for an older reservation.
 #pragma once
 
@@ -32,6 +32,8 @@
 namespace kahuna::node {
 
 inline constexpr Duration kShortLock = Duration::millis(250);
+
+inline constexpr Timestamp kOldestAge{2};  // LR6. A request with the age 1 does not wait
 
 struct LockOwner {
   uint64_t client = 0, session = 0;

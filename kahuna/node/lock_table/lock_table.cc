@@ -78,14 +78,13 @@ bool LockTable::is_contended(const LockOwner& owner) const {
 }
 
 Timestamp LockTable::rank_of(const LockRequest& write) const {
-  constexpr Timestamp kOldest{1};
   const LockTerms& terms = write.terms;
   Timestamp rank;
   for (const LockRange& range : write.ranges)
     for_overlapping(range.from, range.to, [&](auto, const Queue& queue) {
       for (const Held& held : queue.held) {
         const LockTerms& lock = held.terms;
-        if (lock.kind == LockKind::kFirm && lock.owner == terms.session) rank = kOldest;
+        if (lock.kind == LockKind::kFirm && lock.owner == terms.session) rank = kOldestAge;
         if (lock.is_turn && is_optimistic(terms) && (!rank || lock.age < rank) &&
             (lock.client == 0 || lock.client == terms.client))
           rank = lock.age;
@@ -108,8 +107,9 @@ std::vector<uint64_t> LockTable::speculative_waiters(const std::string& position
 void LockTable::add_waits(std::vector<TransactionWait>& waits, Time now) const {
   for (const auto& [number, waiter] : waiters_) {
     const LockTerms& terms = waiter.request.terms;
-    if (const Decision blocked = check(waiter.request, place_of(terms, number), now); blocked.age)
-      waits.push_back({terms.age, blocked.age, blocked.kind == LockKind::kFirm});
+    const Decision blocked = check(waiter.request, place_of(terms, number), now);
+    if (blocked.age)
+      waits.push_back({terms.age, blocked.kind == LockKind::kFirm ? kOldestAge : blocked.age});
   }
 }
 

@@ -1,7 +1,7 @@
 // Checks that no cycle of waiting transactions lasts (kahuna/node/lock_table/lock_rules.h).
 //
 // Each cycle has an older transaction that waits for a younger one. So the checker demands more: no such wait outlasts the
-// grace and a decision. Only a firm lock may keep an older transaction waiting, unless its holder waits for that one.
+// grace and a decision. The holder of a firm lock counts as the oldest.
 //
 // A decision needs a healthy cluster. So the checker notes all long waits, and judges those of a healthy period.
 #pragma once
