@@ -172,7 +172,7 @@ void LockQueues::attempt(const std::string& lock, Queue& queue, Waiter& waiter) 
                          : first     ? LockAttempt::kWaits
                                      : LockAttempt::kBehind;
   // During a hand-over the log refuses the request, so no waiter gets a place that the next leader lacks.
-  if (as == LockAttempt::kBehind && !queue.is_logged) return look(lock, queue, waiter);
+  if (as == LockAttempt::kBehind && queue.hand_over == 0) return look(lock, queue, waiter);
   propose(lock, queue, waiter, as);
 }
 
@@ -203,13 +203,14 @@ void LockQueues::propose(const std::string& lock, Queue& queue, Waiter& waiter, 
   request.own = request.forwarded = true;
   request.deadline = {};  // the node's default
   request.command.body = partition::lock_attempt(waiter.request.command.body, as);
-  service_.ask(std::move(request),
-               lifetime_.guard([this, lock, number = waiter.number,
-                                follows_places = queue.is_logged](Response&& response) {
-                 if (follows_places && response.ok() && queues_.contains(lock))
-                   queues_.at(lock).is_logged = false;
-                 on_answer(lock, number, std::move(response));
-               }));
+  service_.ask(
+      std::move(request), lifetime_.guard([this, lock, number = waiter.number,
+                                           hand_over = queue.hand_over](Response&& response) {
+        if (const auto found = queues_.find(lock);
+            found != queues_.end() && found->second.hand_over == hand_over && response.ok())
+          found->second.hand_over = 0;
+        on_answer(lock, number, std::move(response));
+      }));
 }
 
 void LockQueues::on_answer(const std::string& lock, uint64_t number, Response&& response) {

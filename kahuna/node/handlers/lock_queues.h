@@ -99,7 +99,8 @@ class LockQueues {
     std::deque<Left> left;                        // places that are kept
     std::map<std::string, uint32_t> owners;       // how many of `waiters` each has
     uint64_t freed = 0;
-    bool is_logged = false;  // its places, and the log has taken none of its requests since
+    // The hand-over that has logged its places, until the log takes a later request; 0: none.
+    uint64_t hand_over = 0;
   };
   using Queues = std::map<std::string, Queue, std::less<>>;
 
@@ -128,6 +129,7 @@ class LockQueues {
   Queues queues_;
   // Places of arrivals rise from the middle. Those from a former leader lie below it.
   uint64_t next_ = uint64_t{1} << 63, first_ = next_;
+  uint64_t hand_overs_ = 0;
   bool closed_ = false;
   Lifetime lifetime_;
 };

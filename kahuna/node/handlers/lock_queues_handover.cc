@@ -45,7 +45,7 @@ std::vector<HandOverNote> LockQueues::places_in(PartitionId partition) {
   std::vector<HandOverNote> notes;
   for (auto& [lock, queue] : queues_) {
     if (partition_of(lock) != partition) continue;
-    queue.is_logged = true;
+    queue.hand_over = ++hand_overs_;
     std::map<uint64_t, Place> order;
     for (const Left& left : queue.left)
       if (left.until >= now) order[left.place] = {left.owner, now < left.returns_by};
@@ -77,7 +77,7 @@ void LockQueues::adopt_places(const HandOverNote& note) {
     ranks.emplace(view_of(places[rank]->owner()), rank);
 
   Queue& queue = queues_[lock];
-  queue.is_logged = false;
+  queue.hand_over = 0;
   for (const auto& waiter : queue.waiters)
     if (const auto rank = ranks.find(waiter->owner); rank != ranks.end())
       waiter->place = first_ + rank->second;
