@@ -95,10 +95,21 @@ bool waits_behind_expired_ids(const Failure& failure) {
     return true;
   // A command of Redis has no timeout, but each of its requests to a leader has.
   const bool has_timed_out =
-      failure.is(Api::kRedis)
-          ? failure.says_any({" in time", "timed out behind", "has waited for too long"})
-          : is_timeout(failure);
+      failure.is(Api::kRedis) ? failure.says_any({" in time", "timed out",
+                                                  "has waited for too long", "is still committing"})
+                              : is_timeout(failure);
   return has_timed_out && failure.lowered.stored_replies_max < failure.load();
+}
+
+// A session repeats a refused step for 15 seconds, which is longer than its client waits. So the refusal
+// shows only in the requests beside it.
+bool is_session_behind_a_full_loop(const Failure& failure) {
+  return failure.is(Api::kHttp) && failure.is(ErrorCode::kTimeout) && failure.says("no reply") &&
+         failure.is_beside_a_session() &&
+         std::ranges::any_of(failure.history.failed_requests(), [&](const auto& other) {
+           return other.error.text.contains(" requests in flight") &&
+                  other.ended >= failure.request.began && other.ended <= failure.request.ended;
+         });
 }
 
 // Each open operation may be a transaction that is ahead in the queue of the same key.
@@ -186,7 +197,8 @@ constexpr std::array kExemptions{
     Exemption{"requests of a loop",
               [](const Failure& f) {
                 return f.lowered.requests_of_a_loop &&
-                       (f.says(" requests in flight") || f.is_busy());
+                       (f.says(" requests in flight") || f.is_busy() ||
+                        is_session_behind_a_full_loop(f));
               }},
     Exemption{"operations of a client",
               [](const Failure& f) {

@@ -275,7 +275,8 @@ std::span<const RequestKind> request_kinds() {
       {"pipelined EVAL", [](Actor& a) { return eval(a, 3); }, false, Api::kRedis},
       {"job", push_and_pop, false, Api::kRedis},
       {"WATCH", watch_loop, false, Api::kRedis},
-      {"optimistic session", session_loop, false, Api::kHttp}};
+      {"optimistic session", session_loop, false, Api::kHttp},
+      {"auditing session", audit_in_sessions, false, Api::kHttp}};
   return all;
 }
 

@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include <utility>
+
 #include "kahuna/client/transactions.h"
 #include "sim/frontends/http/operations.h"
 #include "sim/records/redis_commands.h"
@@ -86,24 +88,33 @@ Result<> read_and_write(http::Arrival& arrival, const Round& round, const http::
     request.found[account] = std::atoll(found["Value"].text.c_str());
   }
   for (const size_t account : request.keys)
-    RETURN_IF_ERROR(
-        call(http::kSetKey, http::write_request(round.key(account), new_value(request, account))));
+    if (request.adds.contains(account))
+      RETURN_IF_ERROR(call(http::kSetKey,
+                           http::write_request(round.key(account), new_value(request, account))));
   return {};
 }
 
-Result<bool> run_session(Actor& actor, Request& request) {
-  http::Arrival arrival{actor.s, actor.http, actor.arrival, actor.random,
-                        actor.http.draw_route(actor.random)};
-  http::Fields id{{"CoordinatorKey", fmt::format("contended-{}", request.operation)}};
+Result<bool> run_session(http::Arrival& arrival, const Round& round, Request& request,
+                         const std::string& name) {
+  http::Fields id{{"CoordinatorKey", name}};
   const auto begun =
       arrival.call(http::kBegin, {id[0], {"LockingType", 1}, {"Timeout", kTimeout.millis()}});
   if (!begun) return fail(ErrorCode::kUnavailable, begun.error().text);
   for (const char* part : {"TransactionIdNode", "TransactionIdPhysical", "TransactionIdCounter"})
     id.emplace_back(part, (*begun)[part].number);
-  if (const Result<> done = read_and_write(arrival, actor.round, id, request); !done)
+  if (const Result<> done = read_and_write(arrival, round, id, request); !done)
     return fail(ErrorCode::kUnavailable, done.error().text);
   ASSIGN_OR_RETURN(const http::Message reply, arrival.call(http::kCommit, id));
   return reply.type() == http::kCommitted;
+}
+
+http::Arrival arrival_of(Actor& actor) {
+  return {actor.s, actor.http, actor.arrival, actor.random, actor.http.draw_route(actor.random)};
+}
+
+Result<bool> write_in_session(Actor& actor, Request& request) {
+  http::Arrival arrival = arrival_of(actor);
+  return run_session(arrival, actor.round, request, fmt::format("contended-{}", request.operation));
 }
 
 }  // namespace
@@ -117,7 +128,22 @@ Result<> watch_loop(Actor& actor) {
 }
 
 Result<> session_loop(Actor& actor) {
-  return repeat_until_success(actor, actor.random.between(1, 2), run_session);
+  return repeat_until_success(actor, actor.random.between(1, 2), write_in_session);
+}
+
+Result<> audit_in_sessions(Actor& actor) {
+  constexpr size_t kSessionsMax = 24;
+  Request& request = actor.begin(draw_request(actor, actor.round.accounts, 0));
+  http::Arrival arrival = arrival_of(actor);
+  for (;;) {
+    const Result<bool> is_committed =
+        run_session(arrival, actor.round, request,
+                    fmt::format("contended-{}-{}", request.operation, request.attempts.size()));
+    if (!is_committed || *is_committed) return actor.end(request, is_committed);
+    request.attempts.push_back(std::exchange(request.found, {}));
+    if (request.attempts.size() == kSessionsMax)
+      return actor.end(request, Result<>(fail(ErrorCode::kUnavailable, "each session is aborted")));
+  }
 }
 
 }  // namespace kahuna::sim::contention

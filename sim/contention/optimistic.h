@@ -11,5 +11,7 @@ Result<> compare_and_swap_loop(Actor& actor, size_t keys);
 Result<> watch_loop(Actor& actor);
 // An optimistic session of gRPC.
 Result<> session_loop(Actor& actor);
+// One request, whose attempts are sessions of one node that read all accounts.
+Result<> audit_in_sessions(Actor& actor);
 
 }  // namespace kahuna::sim::contention

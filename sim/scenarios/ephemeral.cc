@@ -108,8 +108,9 @@ void locks_outlive_a_crash_on_the_way(Stage& s) {
   s.must("the loss is reported", has_reported_a_loss(s, "locks, but not its keys"));
 }
 
-// The next leader gets an unlock and a newcomer before the waiters know of it.
-void hand_over_under_waiters(Stage& s, bool is_ephemeral) {
+// The next leader gets an unlock and a newcomer before the waiters know of it. With `is_draining`, the lock passes from
+// waiter to waiter as the hand-over begins.
+void hand_over_under_waiters(Stage& s, bool is_ephemeral, bool is_draining) {
   OwnClients clients(s, {0, 1, 2}, is_ephemeral);
   const auto holders = std::make_shared<std::string>();
   const auto unlock = [](Suspend fiber, client::Client& client, const std::string& owner) {
@@ -121,7 +122,7 @@ void hand_over_under_waiters(Stage& s, bool is_ephemeral) {
       for (client::Grant grant; !grant.granted;) {
         ASSIGN_OR_RETURN(grant, await<Result<client::Grant>>(fiber, [&](auto done) {
                            client::acquire_lock(client, "job",
-                                                {.owner = owner, .ttl = 60_s, .wait = 60_s},
+                                                {.owner = owner, .ttl = 600_s, .wait = 600_s},
                                                 std::move(done));
                          }));
       }
@@ -130,27 +131,37 @@ void hand_over_under_waiters(Stage& s, bool is_ephemeral) {
       return std::string();
     });
   };
-  for (size_t place = 0; place < 7; ++place) {
-    take(s.random().below(3), std::string(1, "abcdefg"[place]));
+  const std::string order = "abcdefghijklmnopqrstuvwxy";
+  for (const char owner : order) {
+    take(s.random().below(3), std::string(1, owner));
     s.run(1_s);
   }
   const size_t next = s.others(s.settle())[s.random().below(2)];
+  const auto release = [&] {
+    clients.start(next, [=](Suspend fiber, Host&, client::Client& client) -> Result<std::string> {
+      RETURN_IF_ERROR(unlock(fiber, client, "a"));
+      return std::string();
+    });
+  };
+  if (is_draining) {
+    release();
+    s.until("the lock passes on", [&] { return holders->size() > 2; });
+  }
   s.hand_over(1, next);
   s.until("the next leader begins", [&] { return s.leads(next); });
   take(next, "z");
-  clients.start(next, [=](Suspend fiber, Host&, client::Client& client) -> Result<std::string> {
-    RETURN_IF_ERROR(unlock(fiber, client, "a"));
-    return std::string();
-  });
-  s.must("all get the lock", [&] { return holders->size() == 8; });
-  s.must("the waiters keep their order: " + *holders, *holders == "abcdefgz");
+  if (!is_draining) release();
+  s.must("all get the lock", [&] { return holders->size() == order.size() + 1; });
+  s.must("the waiters keep their order: " + *holders, *holders == order + "z");
   s.run(1_s);
 }
 
 void waiters_keep_their_order(Stage& s) {
   s.stop_clients();
   s.settle(kMeta);
-  for (const bool is_ephemeral : {false, true}) hand_over_under_waiters(s, is_ephemeral);
+  for (const bool is_ephemeral : {false, true})
+    for (const bool is_draining : {false, true})
+      hand_over_under_waiters(s, is_ephemeral, is_draining);
 }
 
 constexpr std::string_view kSpec =

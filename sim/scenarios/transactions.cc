@@ -204,12 +204,89 @@ void body_waits_for_its_own_claim(Stage& s) {
   s.must("the transaction commits", clients.succeeds(ended));
 }
 
+// Two loops increment a key, and one of them computes for 50 ms. The leader cannot tell their reads apart.
+void fast_and_slow_loops(Stage& s) {
+  constexpr int kSlowAttempts = 40;
+  s.stop_clients();
+  s.settle(kMeta);
+  s.settle();
+  OwnClients clients(s, {0});
+  struct Counts {
+    int slow_attempts = 0, slow_wins = 0, fast_wins = 0;
+  };
+  const auto counts = std::make_shared<Counts>();
+  const auto loop = [&](bool is_slow) {
+    return clients.start(
+        0, [=](Suspend fiber, Host& host, client::Client& client) -> Result<std::string> {
+          while (counts->slow_attempts < kSlowAttempts) {
+            ASSIGN_OR_RETURN(const auto found,
+                             await<Result<std::optional<client::Value>>>(fiber, [&](auto done) {
+                               client.get("swapped", std::nullopt, std::move(done));
+                             }));
+            fiber.sleep_until(host.clock->now() + Duration::millis(is_slow ? 50 : 0));
+            const Revision revision = found ? found->revision : Revision(-1);
+            ASSIGN_OR_RETURN(
+                const auto reply, await<Result<client::WriteReply>>(fiber, [&](auto done) {
+                  client.set("swapped", "v", {.if_revision = revision}, std::move(done));
+                }));
+            (is_slow ? counts->slow_wins : counts->fast_wins) += reply.done ? 1 : 0;
+            counts->slow_attempts += is_slow ? 1 : 0;
+          }
+          return "";
+        });
+  };
+  const auto fast = loop(false), slow = loop(true);
+  s.must("both loops end", clients.succeeds(slow) && clients.succeeds(fast));
+  s.must(fmt::format("neither loop starves: {} slow and {} fast successes", counts->slow_wins,
+                     counts->fast_wins),
+         std::min(counts->slow_wins, counts->fast_wins) >= kSlowAttempts / 4);
+}
+
 std::vector<std::string> keys_of_two_partitions(Stage& s, std::string_view prefix) {
   std::vector<std::string> keys;
   for (size_t i = 0; keys.size() < 2; ++i)
     if (std::string key = fmt::format("{}{}", prefix, i); s.owner(key) == keys.size() + 1)
       keys.push_back(std::move(key));
   return keys;
+}
+
+// The example of kahuna/node/transactions/README.md. The second attempt has claimed the first key. It then reads the
+// second one, where a younger commit has an intent and waits for that claim.
+void claim_closes_a_cycle(Stage& s) {
+  s.stop_clients();
+  s.settle();
+  s.settle(2);
+  const std::vector<std::string> keys = keys_of_two_partitions(s, "cycle");
+  OwnClients clients(s, {0});
+  const auto ended = clients.start(
+      0, [keys](Suspend fiber, Host& host, client::Client& client) -> Result<std::string> {
+        int runs = 0;
+        Duration waited;
+        const auto body = [&](Suspend, client::Transaction& txn) -> Result<> {
+          RETURN_IF_ERROR(txn.get(fiber, keys[0]));
+          txn.put(keys[0], "older");
+          if (++runs == 1) {
+            RETURN_IF_ERROR(await<Result<client::WriteReply>>(
+                fiber, [&](auto done) { client.set(keys[0], "outside", {}, std::move(done)); }));
+            return {};
+          }
+          client::Transaction younger(client, {});
+          for (const std::string& key : keys) younger.put(key, "younger");
+          younger.commit([](const auto&) {});
+          fiber.sleep_until(host.clock->now() + Duration::millis(200));
+          const Time began = host.clock->now();
+          RETURN_IF_ERROR(txn.get(fiber, keys[1]));
+          waited += host.clock->now() - began;
+          return {};
+        };
+        RETURN_IF_ERROR(client::run(fiber, host, client, {}, body));
+        return fmt::format("{} runs, {}", runs,
+                           waited < Duration::seconds(1) ? "no timer" : "a timer");
+      });
+  s.must("the older transaction commits", clients.succeeds(ended));
+  const std::string outcome = *ended ? (*ended)->value_or("") : "";
+  s.must("it passes the younger one: " + outcome, outcome == "2 runs, no timer");
+  s.prove("the younger one was aborted", s.probe("undecided_transaction_is_aborted") > 0);
 }
 
 // An older transaction has an intent at the first key, and waits for a session's firm lock on the
@@ -320,6 +397,15 @@ constexpr Scenario kTransactionsScenarios[] = {
      "groups=2,all-ports=on,rate=0,disk.kind=fast,disk.tail_per_million=0,slow-disk-after-ms=0,"
      "http-idle-ms=60000,operation-records-max=65536,retention=100s",
      "", session_closes_a_cycle},
+    {"txn-claim-cycle",
+     "a transaction with a claim reads an intent of a younger one that waits for it",
+     "groups=2,rate=0,disk.kind=fast,disk.tail_per_million=0,slow-disk-after-ms=0,operation-"
+     "records-max=65536,retention=100s",
+     "", claim_closes_a_cycle},
+    {"txn-racing-loops", "a fast and a slow loop of compare-and-swap share a client",
+     "rate=0,disk.kind=fast,disk.tail_per_million=0,slow-disk-after-ms=0,operation-records-max="
+     "65536",
+     "", fast_and_slow_loops},
     {"txn-reused-id", "a commit over two partitions has the request id of an earlier put",
      "groups=2,slow-disk-after-ms=0", "", commit_reuses_an_id},
     {"txn-slow-bucket", "a slow transaction that names its bucket reads a busy key",

@@ -178,6 +178,7 @@ export class Dispatcher {
   private readonly routes: Routes;
   private readonly client: bigint;
   private sequence = 0n;
+  private hasWritten = false;
   private cluster = 0n;
   private watermark = 0n;
   /** When a node has last named a watermark. */
@@ -476,7 +477,11 @@ export class Dispatcher {
     const wayBackMs = Math.min(marginMs, leftMs) / 2;
     request.timeoutUs = BigInt(Math.ceil((leftMs - wayBackMs) * 1000));
     request.marginUs = leftMs > marginMs ? Math.floor(wayBackMs * 1000) : 0;
+    // Such a read takes only the turns that the conflicts of this client have earned.
+    if (this.hasWritten && (request.kind === Kind.Get || request.kind === Kind.Read))
+      request.sequence = this.client;
     if (READS.has(request.kind) || request.client) return;
+    this.hasWritten = true;
     request.client = this.client;
     request.sequence = request.id;
     request.birth = this.watermark;

@@ -247,8 +247,10 @@ void LockQueues::answer(const std::string& lock, Queue& queue, size_t at, Respon
       waiter->has_waited && waits.would_keep(now, now - waiter->since))
     waits.add({waiter->request.command.key, waiter->owner, waiter->since, now,
                granted ? LockWait::End::kGranted : LockWait::End::kGaveUp});
-  // A client whose operation was too old retries at once. The waiters behind it wait for that.
-  const bool returns = response.error.code == ErrorCode::kTooOld && !waiter->is_gone();
+  // A client retries at once if its operation was too old, or has met a hand-over. The waiters behind it wait for that.
+  const bool returns =
+      (response.error.code == ErrorCode::kTooOld || (queue.hand_over != 0 && !response.ok())) &&
+      !waiter->is_gone() && !waiter->given_up;
   const Time next_offer = host_.clock->now() + (returns ? kReturn : Duration());
   if (!granted) {
     keep_place(lock, queue, *waiter, next_offer);

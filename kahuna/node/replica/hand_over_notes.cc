@@ -1,6 +1,5 @@
 #include "kahuna/node/replica/hand_over_notes.h"
 
-#include <optional>
 #include <utility>
 
 #include "kahuna/partition/state/kinds.h"
@@ -9,38 +8,40 @@
 namespace kahuna::node {
 namespace {
 
-std::optional<HandOverNote> note_in(const raft::Entry& entry) {
+void follow(const raft::Entry& entry, std::vector<HandOverNote>& notes) {
+  if (entry.kind != raft::EntryKind::kCommand) return;
   const auto command = partition::read_command(entry.payload.view(), entry.level);
-  if (!command || command->kind != partition::kExpire || command->value.empty())
-    return std::nullopt;
-  return HandOverNote{std::string(command->key), std::string(command->value)};
+  if (!command) return;
+  if (command->kind == partition::kExpire && !command->value.empty())
+    notes.emplace_back(std::string(command->key), std::string(command->value));
+  if (command->kind == partition::kLock || command->kind == partition::kEphemeralBegin)
+    notes.clear();  // HON2
 }
 
 }  // namespace
 
 void HandOverNotes::on_applied(PartitionId id, const raft::Entry& entry,
                                const partition::Reply& reply) {
-  if (entry.kind != raft::EntryKind::kCommand) return;
-  // The command of a client has a stamp, and is not read a second time.
-  if (auto note = reply.stamp ? std::nullopt : note_in(entry))
-    applied_[id].push_back(*std::move(note));
-  else
-    applied_.erase(id);  // HON1
+  // The command of a client has a stamp. It is read a second time only while notes exist.
+  if (reply.stamp && !applied_.contains(id)) return;
+  std::vector<HandOverNote> notes;
+  if (auto found = applied_.extract(id); found && found.mapped().term == entry.term)
+    notes = std::move(found.mapped().notes);
+  follow(entry, notes);
+  if (!notes.empty()) applied_[id] = {entry.term, std::move(notes)};
 }
 
 std::vector<HandOverNote> HandOverNotes::take(const Group& group) {
-  std::vector<HandOverNote> notes;
-  if (auto found = applied_.extract(group.id)) notes = std::move(found.mapped());
+  Notes last;
+  if (auto found = applied_.extract(group.id)) last = std::move(found.mapped());
   for (Index i = group.applied().next(); i <= group.replica.status().last.index; i = i.next()) {
     const raft::Entry* entry = group.replica.entry(i);
     CHECK(entry != nullptr);
-    if (entry->kind != raft::EntryKind::kCommand) continue;
-    if (auto note = note_in(*entry))
-      notes.push_back(*std::move(note));
-    else
-      notes.clear();  // HON1
+    if (entry->term == group.replica.term()) break;
+    if (entry->term != last.term) last = {entry->term};  // HON2
+    follow(*entry, last.notes);
   }
-  return notes;
+  return std::move(last.notes);
 }
 
 }  // namespace kahuna::node

@@ -1,9 +1,11 @@
 // Notes that a leader leaves for its successor, such as the order of a lock's waiters.
 //
-// The notes are the last commands before a transfer of leadership. Each is an empty expiry with a key and a value,
-// and changes no state. The successor has the whole log, so it reads them before it serves any request.
+// A leader logs its notes as it begins a transfer. Each is an empty expiry with a key and a value, and changes no state.
+// The successor has the whole log, so it reads them before it serves any request.
 //
-//   HON1 any later command voids the notes before it, since their leader has gone on.
+//   HON1 other writes go on while the successor catches up, but no lock is granted. So the notes stay true;
+//   HON2 a later request for a lock voids them, since the transfer has failed. So does the reopening of the ephemeral store,
+//        and the next term.
 #pragma once
 
 #include <map>
@@ -21,7 +23,11 @@ class HandOverNotes {
   std::vector<HandOverNote> take(const Group& group);
 
  private:
-  std::map<PartitionId, std::vector<HandOverNote>> applied_;
+  struct Notes {
+    Term term;
+    std::vector<HandOverNote> notes = {};
+  };
+  std::map<PartitionId, Notes> applied_;
 };
 
 }  // namespace kahuna::node

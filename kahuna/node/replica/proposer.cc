@@ -63,6 +63,9 @@ Result<> Proposer::propose(Group& group, partition::Command&& command, Token tok
 
 Result<Index> Proposer::append(Group& group, partition::Command& command, Token token) {
   if (!group.leads()) return fail(ErrorCode::kNotLeader, "this node does not lead the partition");
+  if (command.kind == partition::kLock &&
+      group.replica.transferring())  // HON1 of hand_over_notes.h
+    return fail(ErrorCode::kUnavailable, "leadership of this partition is being handed over");
   Proposals& its = own(group);
   const SemanticLevel level = groups_.level_of(group);
   CHECK(its.has_timestamp);  // G7

@@ -127,7 +127,8 @@ bool AutomaticLocks::take_turn(Suspend s, const Request& read, const Loss& turn,
   const Time until = wanted.until;
   // The reader's earlier read has taken this key too.
   const LockRequest write{{.client = turn.client, .validates = true}, wanted.ranges};
-  if (const LockTable* table = locks_.table(partition); table && table->rank_of(write)) return true;
+  const LockTable* table = locks_.table(partition);
+  if (turn.restart.claims.size() > 1 && table && table->rank_of(write)) return true;
   wanted.terms = locks_.turn_terms(wanted.ranges[0].from, turn.age, turn.client);
   // The holder of a later key would wait for this one, so the turn takes all its keys now.
   for (const auto& [range, claim] : turn.restart.claims)

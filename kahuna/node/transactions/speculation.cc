@@ -62,6 +62,18 @@ void Speculation::on_conflict(std::string_view position, Time now) {
   until_ = key->contended_until = now + kRemembered;
 }
 
+void Speculation::on_swap(std::string_view position, Revision revision, bool has_won, Time now) {
+  Key* key = find(position);
+  if (key == nullptr) return;
+  if (has_won) key->swapped = revision;
+  if (!has_won && key->swapped == revision) key->race_until = now + kRemembered;
+}
+
+bool Speculation::has_race(std::string_view position, Time now) const {
+  const auto found = keys_.find(position);
+  return found != keys_.end() && now < found->second.race_until;
+}
+
 void Speculation::on_read(std::string_view position, Time now) {
   if (Key* key = find(position)) key->read_at = now;
 }

@@ -37,6 +37,9 @@ class Speculation {
 
   // A write of the key has met a conflict.
   void on_conflict(std::string_view position, Time now);
+  // A compare-and-swap has written that revision, or has failed on it. Loops race each other if both happen.
+  void on_swap(std::string_view position, Revision revision, bool has_won, Time now);
+  bool has_race(std::string_view position, Time now) const;
   // A turn also holds keys that its client may never read. These count for no waste.
   void on_read(std::string_view position, Time now);
   bool was_read(std::string_view position, Time since) const;
@@ -55,6 +58,8 @@ class Speculation {
     Time paid_at;    // SPC2: the unused time so far is a tenth of the time until then
     std::optional<Time> unused_since;
     Time read_at;  // under a turn
+    std::optional<Revision> swapped;
+    Time race_until;
   };
   Key* find(std::string_view position);
 

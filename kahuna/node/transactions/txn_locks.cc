@@ -320,6 +320,16 @@ void TxnLocks::on_won(PartitionId partition, const LockRequest& write) {
   on_conditional_write(write.ranges);  // a turn must last until its write is applied
 }
 
+void TxnLocks::on_swap(const LockRequest& write, Revision revision, bool has_won) {
+  const std::string& position = write.ranges.front().from;
+  turns_.on_swap(position, revision, has_won, now());
+  if (!has_won || !write.terms.rank || !turns_.has_race(position, now())) return;
+  SOMETIMES(winner_passes_its_turn_on);
+  const uint64_t client = write.terms.client;
+  losses_.add({position}, {.client = client, .is_offered = !named_readers_.contains(client)},
+              now());
+}
+
 // --- waiters ---
 
 void TxnLocks::end_wait(uint64_t number, Outcome outcome) {

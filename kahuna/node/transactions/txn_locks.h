@@ -118,6 +118,9 @@ class TxnLocks {
   void on_lost(PartitionId partition, const LockRequest& write);
   // A conditional write has held, and ends the turn of its rank.
   void on_won(PartitionId partition, const LockRequest& write);
+  // After one of these two, for a compare-and-swap of one key. The next read of a fast loop would take the turn of a slow one
+  // with the same client, or with none. So while loops race each other, a winner passes its turn on.
+  void on_swap(const LockRequest& write, Revision revision, bool has_won);
 
   size_t tables() const { return tables_.size(); }
   size_t waiters() const { return waiters_.size(); }

@@ -138,10 +138,9 @@ void WriteQueue::note_conditions(const Write& write, const LockRequest& request,
   const bool has_lost = is_plan ? has_failed_conditions(reply)
                                 : is_plain && reply.outcome == partition::Outcome::kNotSet;
   if (request.ranges.size() > 2 * kTurnsMax) return;
-  if (has_lost)
-    locks_.on_lost(write.partition, request);
-  else if (reply.outcome == partition::Outcome::kDone && locks_.has_turns())
-    locks_.on_won(write.partition, request);
+  if (!has_lost && (reply.outcome != partition::Outcome::kDone || !locks_.has_turns())) return;
+  has_lost ? locks_.on_lost(write.partition, request) : locks_.on_won(write.partition, request);
+  if (is_plain && !request.ranges.empty()) locks_.on_swap(request, reply.revision, !has_lost);
 }
 
 }  // namespace kahuna::node

@@ -121,6 +121,7 @@ class Dispatcher:
         self._endpoints, self._tls, self._credentials = endpoints, tls, credentials
         self._closed = self._is_disconnected = False  # between the two, only releases are sent
         self._cluster = self._watermark = self._version = self._sequence = 0
+        self._has_written = False
         self._watermark_at = runtime.now()  # when a node has last named one
         self._members: list[str] = []  # that are no endpoints
         self._watched_member: str | None = None  # it has served the last request of a watch
@@ -388,6 +389,10 @@ class Dispatcher:
         if request.kind not in READS and not request.client:
             request.sequence, request.birth = request.id, request.watermark
             request.client = self._client
+            self._has_written = True
+        # Such a read takes only the turns that the conflicts of this client have earned.
+        if request.kind in (Kind.GET, Kind.READ) and self._has_written:
+            request.sequence = self._client
         # This check follows the id, so a close knows the id of each request that is sent.
         if wait.stopped():
             raise Closed("the client or watch was closed")
