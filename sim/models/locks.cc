@@ -99,6 +99,8 @@ class LockModel {
       test_.client().move_leader(holding->id, node, std::move(done));
     });
     if (moved && node != holding->leader) SOMETIMES(sim_model_moves_the_leader_of_waiters);
+    // A newcomer may reach the next leader before the waiters do.
+    if (moved) enqueue(/*shared=*/false, kLongWait);
     test_.sleep(test_.tolerance());
     while (test_.going() && !waiters_.empty()) {
       unlock("");

@@ -58,6 +58,16 @@ TEST(Speculation, UnusedLocksTakeATenthOfTheTime) {
   EXPECT_LE(wasted, 10_s + Speculation::kBurst + 10_ms);
 }
 
+TEST(Speculation, OnlyTheWriteOfItsClientMakesATurnGrow) {
+  Speculation turns;
+  turns.on_conflict("k", kStart);
+  turns.on_unused("k", kStart, kStart + 10_ms, /*delays=*/true, /*client=*/1);
+  turns.on_late_write("k", kStart + 20_ms, /*client=*/2);
+  EXPECT_EQ(turns.usual_length("k"), Speculation::kLastsMin);
+  turns.on_late_write("k", kStart + 40_ms, /*client=*/1);
+  EXPECT_EQ(turns.usual_length("k"), 90_ms);
+}
+
 TEST(Speculation, TurnGrowsAfterItsWriteCameLate) {
   Speculation turns;
   turns.on_conflict("k", kStart);

@@ -265,6 +265,16 @@ TEST_F(TxnLocksTest, TurnsGoOneByOneAndTheReadsOfOneLossTogether) {
   EXPECT_EQ(ends_.size(), 3U);
 }
 
+TEST_F(TxnLocksTest, AFailedWriteOfSeveralKeysEndsItsTurn) {
+  const std::vector<LockRange> keys{{position_of("a")}, {position_of("k")}};
+  acquire({locks_.turn_terms(keys[0].from, Timestamp(7), 1), keys});
+  write(partition::set_command("k", "v", 1));
+  locks_.on_lost(kHere, {{.age = Timestamp(8), .client = 2}, keys});
+  EXPECT_EQ(ends_.size(), 1U);
+  locks_.on_lost(kHere, {{.age = Timestamp(9), .client = 1}, keys});
+  EXPECT_EQ(ends_.size(), 2U);
+}
+
 TEST_F(TxnLocksTest, ALaterRequestIsYoungerThanEveryLock) {
   const Timestamp ahead(locks_.new_age().value() + (uint64_t{1} << 20U));
   read(ahead.value(), "k");

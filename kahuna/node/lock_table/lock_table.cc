@@ -248,7 +248,7 @@ void LockTable::note_hold(const Name& name, const LockOwner& owner, bool is_used
   if (queue == keys_.end()) return;
   for (const Held& held : queue->second.held)
     if (held.terms.owner == owner && held.terms.kind == LockKind::kAutomatic)
-      holds_.push_back({name.first, held.terms.is_turn, held.since,
+      holds_.push_back({name.first, held.terms.is_turn, held.terms.client, held.since,
                         held.shortened_at.value_or(held.since), is_used,
                         !queue->second.waiting.empty()});
 }

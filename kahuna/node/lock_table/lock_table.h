@@ -45,6 +45,7 @@ class LockTable {
   struct Hold {
     std::string position;
     bool is_turn = false;
+    uint64_t client = 0;   // of a turn
     Time granted, since;   // its holder could not use it in between
     bool is_used = false;  // a write of the key has ended it
     bool has_waiters = false;

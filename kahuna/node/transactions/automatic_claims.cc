@@ -310,7 +310,7 @@ Result<Response> AutomaticLocks::acquire(Suspend s, Call& call, Time deadline) {
   }
   if (claims->has_lost()) {
     wanted.terms.client = claims->client();
-    locks_.on_conditional_write(wanted.ranges);
+    locks_.on_conditional_write(wanted);
     locks_.on_lost(request.partition, wanted);
   }
   if (claims->renews() || claims->has_lost()) return Response{.answer = Answer::kDone};

@@ -90,18 +90,21 @@ void Speculation::on_used(std::string_view position, Duration took) {
     key->usual = std::max(std::min(took, kShortLock), key->usual - key->usual / kDecayDivisor);
 }
 
-void Speculation::on_unused(std::string_view position, Time since, Time now, bool delays) {
+void Speculation::on_unused(std::string_view position, Time since, Time now, bool delays,
+                            uint64_t client) {
   Key* key = find(position);
   if (key == nullptr) return;
   key->unused_since = since;
+  key->unused_by = client;
   if (delays)
     key->paid_at = std::min(std::max(key->paid_at, now) + (now - since) * kWasteDivisor,
                             now + kCredit + kPauseMax);
 }
 
-void Speculation::on_late_write(std::string_view position, Time arrival) {
+void Speculation::on_late_write(std::string_view position, Time arrival, uint64_t client) {
   Key* key = find(position);
-  const std::optional<Time> since = key ? std::exchange(key->unused_since, {}) : std::nullopt;
+  if (key == nullptr || (key->unused_by != 0 && key->unused_by != client)) return;
+  const std::optional<Time> since = std::exchange(key->unused_since, {});
   if (since && arrival - *since <= kShortLock) key->usual = std::max(key->usual, arrival - *since);
 }
 

@@ -45,9 +45,9 @@ class Speculation {
   bool was_read(std::string_view position, Time since) const;
   void on_used(std::string_view position, Duration took);
   // `delays`: others have waited for it.
-  void on_unused(std::string_view position, Time since, Time now, bool delays);
-  // A write arrived then. If a lock had just expired, the next ones last long enough for that write.
-  void on_late_write(std::string_view position, Time arrival);
+  void on_unused(std::string_view position, Time since, Time now, bool delays, uint64_t client = 0);
+  // A write arrived then. If a lock of its client, or of none, had just expired, the next ones last long enough for that write.
+  void on_late_write(std::string_view position, Time arrival, uint64_t client = 0);
   // The key gives no lock before `until`.
   void pause(std::string_view position, Time until);
 
@@ -57,7 +57,8 @@ class Speculation {
     Duration usual;  // the longest of the recent used locks
     Time paid_at;    // SPC2: the unused time so far is a tenth of the time until then
     std::optional<Time> unused_since;
-    Time read_at;  // under a turn
+    uint64_t unused_by = 0;  // a client
+    Time read_at;            // under a turn
     std::optional<Revision> swapped;
     Time race_until;
   };

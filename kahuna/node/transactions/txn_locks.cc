@@ -259,7 +259,7 @@ void TxnLocks::note_holds(LockTable& table) {
     }
     SOMETIMES(automatic_lock_is_unused);
     const bool is_waste = !is_turn || its.was_read(hold.position, hold.granted);
-    its.on_unused(hold.position, hold.since, now(), is_waste && hold.has_waiters);
+    its.on_unused(hold.position, hold.since, now(), is_waste && hold.has_waiters, hold.client);
     if (!its.allows(hold.position, now())) dismiss(table, hold.position, is_turn);  // SPC2
   }
 }
@@ -294,8 +294,9 @@ LockTerms TxnLocks::turn_terms(std::string_view position, Timestamp age, uint64_
           .client = client};
 }
 
-void TxnLocks::on_conditional_write(const std::vector<LockRange>& ranges) {
-  for (const LockRange& range : ranges) turns_.on_late_write(range.from, now());
+void TxnLocks::on_conditional_write(const LockRequest& write) {
+  for (const LockRange& range : write.ranges)
+    turns_.on_late_write(range.from, now(), write.terms.client);
 }
 
 void TxnLocks::on_lost(PartitionId partition, const LockRequest& write) {
@@ -309,6 +310,12 @@ void TxnLocks::on_lost(PartitionId partition, const LockRequest& write) {
     if (leaders_.owner_of(write.piece.empty() ? range.from : write.piece) == partition)
       here.insert(range.from);
   }
+  // Its client will not use the turn that it holds. At a single key that may be the turn of another loop.
+  if (loss.restart.claims.size() > 1)
+    update(partition, [&](LockTable& its) {
+      const LockRequest own{{.client = loss.client, .validates = true}, write.ranges};
+      if (const Timestamp turn = its.rank_of(own)) its.release(automatic_owner(turn));
+    });
   // The turn of a large write takes only the key that its client reads.
   if (loss.restart.claims.size() > Losses::kJoinedKeysMax) loss.restart.claims.clear();
   for (const std::string& position : here) turns_.on_conflict(position, now());
@@ -317,7 +324,7 @@ void TxnLocks::on_lost(PartitionId partition, const LockRequest& write) {
 
 void TxnLocks::on_won(PartitionId partition, const LockRequest& write) {
   if (write.terms.rank) update(partition, [&](LockTable& its) { its.end_turn(write); });
-  on_conditional_write(write.ranges);  // a turn must last until its write is applied
+  on_conditional_write(write);  // a turn must last until its write is applied
 }
 
 void TxnLocks::on_swap(const LockRequest& write, Revision revision, bool has_won) {

@@ -113,7 +113,7 @@ class TxnLocks {
   LockTerms turn_terms(std::string_view position, Timestamp age, uint64_t client) const;
   void on_read_in_turn(std::string_view position) { turns_.on_read(position, now()); }
   // A conditional write of these keys arrives, or has failed before it could arrive.
-  void on_conditional_write(const std::vector<LockRange>& ranges);
+  void on_conditional_write(const LockRequest& write);
   // The conditional write has failed. It earns a turn at its exclusive keys in this partition.
   void on_lost(PartitionId partition, const LockRequest& write);
   // A conditional write has held, and ends the turn of its rank.

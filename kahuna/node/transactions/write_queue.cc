@@ -56,8 +56,7 @@ void WriteQueue::admit(Write& write, Callback<void(std::optional<Response>)> the
   if (const LockTable* table = locks_.table(write.partition);
       table && (request.terms.session.session != 0 || is_optimistic(request.terms)))
     request.terms.rank = table->rank_of(request);
-  if (locks_.has_turns() && is_optimistic(request.terms))
-    locks_.on_conditional_write(request.ranges);
+  if (locks_.has_turns() && is_optimistic(request.terms)) locks_.on_conditional_write(request);
   const bool is_transaction = kind.keys == partition::KeyPlace::kInWrites;
   if ((is_transaction || request.terms.validates) && !request.terms.is_piece)
     await_outcome(write, request);
