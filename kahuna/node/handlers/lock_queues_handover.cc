@@ -1,6 +1,6 @@
 // The places in a lock's queue pass from a former leader to the next one (LKQ3 of lock_queues.h).
 //
-// The places lie in the log (replica/hand_over_notes.h), so the next leader has them before any request arrives.
+// The places lie in the log (replica/state/hand_over_notes.h), so the next leader has them before any request arrives.
 #include <algorithm>
 #include <map>
 #include <ranges>

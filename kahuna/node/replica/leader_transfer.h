@@ -10,10 +10,10 @@
 #include "kahuna/node/replica/disk/slow_disk.h"
 #include "kahuna/node/replica/disk_policy.h"
 #include "kahuna/node/replica/ephemeral_stores.h"
-#include "kahuna/node/replica/hand_over_notes.h"
 #include "kahuna/node/replica/options.h"
 #include "kahuna/node/replica/proposer.h"
 #include "kahuna/node/replica/state/group_table.h"
+#include "kahuna/node/replica/state/hand_over_notes.h"
 #include "kahuna/node/replica/state/hand_overs.h"
 #include "kahuna/node/replica/state/placement.h"
 

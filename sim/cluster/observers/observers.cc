@@ -237,6 +237,7 @@ void Observers::on_open(size_t node, const node::NodeView& view) {
 }
 
 void Observers::observe_waits() {
+  if (workload_.true_time == nullptr) return;  // an application runs in place of a workload
   const Time now = workload_.now();
   if (!waits_.is_due(now)) return;
   std::vector<node::TransactionWait> waits;

@@ -1,4 +1,4 @@
-#include "kahuna/node/replica/hand_over_notes.h"
+#include "kahuna/node/replica/state/hand_over_notes.h"
 
 #include <utility>
 
