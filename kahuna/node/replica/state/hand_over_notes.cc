@@ -4,9 +4,18 @@
 
 #include "kahuna/partition/state/kinds.h"
 #include "runtime/check.h"
+#include "schemas/command_generated.h"
 
 namespace kahuna::node {
 namespace {
+
+// The state machine has verified each command that it has not refused.
+bool may_be_note(const raft::Entry& entry, const partition::Reply& reply) {
+  if (entry.kind != raft::EntryKind::kCommand || reply.outcome == partition::Outcome::kRefused)
+    return false;
+  const auto* fields = flatbuffers::GetRoot<command::Command>(entry.payload.data());
+  return partition::CommandKind(fields->kind()) == partition::kExpire;
+}
 
 void follow(const raft::Entry& entry, std::vector<HandOverNote>& notes) {
   if (entry.kind != raft::EntryKind::kCommand) return;
@@ -22,8 +31,8 @@ void follow(const raft::Entry& entry, std::vector<HandOverNote>& notes) {
 
 void HandOverNotes::on_applied(PartitionId id, const raft::Entry& entry,
                                const partition::Reply& reply) {
-  // The command of a client has a stamp. It is read a second time only while notes exist.
-  if (reply.stamp && !applied_.contains(id)) return;
+  // Other commands are read a second time only while notes exist.
+  if (!may_be_note(entry, reply) && !applied_.contains(id)) return;
   std::vector<HandOverNote> notes;
   if (auto found = applied_.extract(id); found && found.mapped().term == entry.term)
     notes = std::move(found.mapped().notes);
