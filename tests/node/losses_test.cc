@@ -53,6 +53,16 @@ TEST_F(LossesTest, AnUnknownReaderLeavesTheLoserItsTurnButNotItsAge) {
   EXPECT_EQ(take("k", 1), "0 k");
 }
 
+TEST_F(LossesTest, AClientsLossesAreForgottenAtAllTheirKeys) {
+  lose(9, 1, "ak");
+  lose(7, 1, "kz");
+  lose(8, 2, "k");
+  EXPECT_EQ(losses_.forget("k", 1, now_), Timestamp(7));
+  EXPECT_EQ(take("a", 1), "none");
+  EXPECT_EQ(take("z", 1), "none");
+  EXPECT_EQ(take("k", 2), "8 k");
+}
+
 TEST_F(LossesTest, ALossExpires) {
   lose(7, 1, "k");
   EXPECT_NE(losses_.newest("k", now_), nullptr);

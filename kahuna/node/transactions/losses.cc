@@ -50,6 +50,15 @@ std::optional<Loss> Losses::take(std::string_view key, uint64_t client, Time now
   return loss;
 }
 
+Timestamp Losses::forget(std::string_view key, uint64_t client, Time now) {
+  Timestamp lowest;
+  while (Entry* entry = client != 0 ? find(key, client, now) : nullptr) {
+    if (const Timestamp age = entry->loss.age; age && (!lowest || age < lowest)) lowest = age;
+    remove_from_keys(*entry);
+  }
+  return lowest;
+}
+
 const Loss* Losses::newest(std::string_view key, Time now) const {
   const auto found = by_key_.find(key);
   const Entry* entry = found == by_key_.end() ? nullptr : found->second.back();

@@ -48,6 +48,8 @@ class Losses {
   }
   // The first loss that the reader may take, with `client` as its client.
   std::optional<Loss> take(std::string_view key, uint64_t client, Time now);
+  // Removes the losses of that client at the key. Returns their lowest age, or 0.
+  Timestamp forget(std::string_view key, uint64_t client, Time now);
   // The last loss at the key, which stays there. Null: there is none.
   const Loss* newest(std::string_view key, Time now) const;
 

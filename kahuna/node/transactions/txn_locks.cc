@@ -316,6 +316,11 @@ void TxnLocks::on_lost(PartitionId partition, const LockRequest& write) {
       const LockRequest own{{.client = loss.client, .validates = true}, write.ranges};
       if (const Timestamp turn = its.rank_of(own)) its.release(automatic_owner(turn));
     });
+  // An earlier loss may name other keys, and its turn would hold them in vain.
+  if (loss.restart.claims.size() > 1 && !loss.is_offered)
+    for (const std::string& position : here)
+      if (const Timestamp age = losses_.forget(position, loss.client, now()))
+        loss.age = std::min(loss.age, age);
   // The turn of a large write takes only the key that its client reads.
   if (loss.restart.claims.size() > Losses::kJoinedKeysMax) loss.restart.claims.clear();
   for (const std::string& position : here) turns_.on_conflict(position, now());
@@ -325,6 +330,10 @@ void TxnLocks::on_lost(PartitionId partition, const LockRequest& write) {
 void TxnLocks::on_won(PartitionId partition, const LockRequest& write) {
   if (write.terms.rank) update(partition, [&](LockTable& its) { its.end_turn(write); });
   on_conditional_write(write);  // a turn must last until its write is applied
+  if (!named_readers_.contains(write.terms.client) ||
+      (write.ranges.size() < 2 && !write.terms.is_prepare))
+    return;
+  for (const LockRange& range : write.ranges) losses_.forget(range.from, write.terms.client, now());
 }
 
 void TxnLocks::on_swap(const LockRequest& write, Revision revision, bool has_won) {
