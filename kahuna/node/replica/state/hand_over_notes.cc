@@ -21,7 +21,9 @@ void follow(const raft::Entry& entry, std::vector<HandOverNote>& notes) {
   if (entry.kind != raft::EntryKind::kCommand) return;
   const auto command = partition::read_command(entry.payload.view(), entry.level);
   if (!command) return;
-  if (command->kind == partition::kExpire && !command->value.empty())
+  // A report of the clocks is an expiry with a value too. It has no key, and its size is odd,
+  // unlike that of a table.
+  if (command->kind == partition::kExpire && !command->key.empty())
     notes.emplace_back(std::string(command->key), std::string(command->value));
   if (command->kind == partition::kLock || command->kind == partition::kEphemeralBegin)
     notes.clear();  // HON2
