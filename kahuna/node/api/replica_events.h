@@ -113,7 +113,7 @@ struct EphemeralLoss {
   std::string text;
 };
 
-// What a leader leaves for its successor (replica/state/hand_over_notes.h).
+// A note from a leader to its successor (replica/state/hand_over_notes.h).
 struct HandOverNote {
   std::string subject;
   std::string body;  // not empty

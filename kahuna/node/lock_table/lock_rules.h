@@ -1,4 +1,4 @@
-// What a request does when it meets a lock (wound-wait with a grace). Locks make transactions wait that would
+// The rules for a request that meets a lock (wound-wait with a grace). Locks make transactions wait that would
 // otherwise restart. Correctness rests on validation at commit alone.
 //
 //   LR1 a request waits for the locks and the waiters that are older than it;
