@@ -274,6 +274,12 @@ void subscriber_cut_off(Stage& s) {
   s.heal();
   s.run(Duration::seconds(5));
   s.must("the subscriber that has missed it is disconnected", !subscriber.is_connected());
+  RedisConnection later(s, 2);
+  must_answer(s, later, {"SUBSCRIBE news"}, "subscribe news 1");
+  must_answer(s, publisher, {"PUBLISH news c"}, "1");
+  s.run(Duration::seconds(2));
+  s.must("a later subscriber gets the next message, and stays connected",
+         later.is_connected() && later.unasked() == Replies{"message news c"});
 }
 
 void first_message_is_lost(Stage& s) {

@@ -26,14 +26,19 @@ Result<std::vector<int64_t>> Publisher::publish(Suspend s, std::vector<Message> 
   const auto own = std::make_shared<Waiting>();
   own->messages = std::move(messages);
   waiting_.push_back(own);
-  if (!std::exchange(is_sending_, true))
-    cluster_.spawn("redis publish", [this](Suspend its) { drain(its); });
+  start_sending();
   own->done.wait(s);
   RETURN_IF_ERROR(own->outcome);
   return std::move(own->receivers);
 }
 
+void Publisher::start_sending() {
+  if (!std::exchange(is_sending_, true))
+    cluster_.spawn("redis publish", [this](Suspend its) { drain(its); });
+}
+
 void Publisher::drain(Suspend s) {
+  if (waiting_.empty() && has_failing_member()) send_batch(s);  // PUB5
   while (!waiting_.empty()) {
     const Message& next = waiting_.front()->messages[waiting_.front()->receivers.size()];
     if (next.text.size() > kWholeMessageBytesMax)
@@ -44,6 +49,14 @@ void Publisher::drain(Suspend s) {
       send_batch(s);
   }
   is_sending_ = false;
+  if (has_failing_member()) next_empty_batch_.start_after(kGapRelied, [this] { start_sending(); });
+}
+
+bool Publisher::has_failing_member() const {
+  return std::ranges::any_of(members_, [this](const auto& each) {
+    return each.second.is_failing &&
+           std::ranges::contains(cluster_.service.view().members(), each.first);
+  });
 }
 
 void Publisher::send_batch(Suspend s) {
@@ -134,7 +147,7 @@ Result<> Publisher::send(Suspend s, const std::string& notice, std::vector<int64
   for (size_t i = 0; i < awaited.size(); ++i) {
     // Each loop with subscribers has given a number for each message.
     Unpacker in(responses[i].value);
-    for (size_t next = 0; !in.is_at_end(); ++next)
+    for (size_t next = 0; !receivers.empty() && !in.is_at_end(); ++next)
       receivers[next % receivers.size()] += static_cast<int64_t>(in.number());
     if (responses[i].ok()) {
       members_[awaited[i]].unacknowledged = 0;
@@ -143,6 +156,7 @@ Result<> Publisher::send(Suspend s, const std::string& notice, std::vector<int64
     members_[awaited[i]].is_failing = true;
     missed.push_back(awaited[i]);
   }
+  if (receivers.empty()) return {};  // an empty batch leaves no gap
   for (const NodeId node : missed) RETURN_IF_ERROR(write_gap(s, node));
   return {};
 }

@@ -5,7 +5,9 @@
 //   PUB2 publish() succeeds only when each member has acknowledged the batch, or has a gap key that
 //        exists. A node disconnects its subscribers when it finds that key (subscriptions.h);
 //   PUB3 a batch names the members that have not acknowledged the batch before it;
-//   PUB4 a long message takes consecutive batches, with one part each.
+//   PUB4 a long message takes consecutive batches, with one part each;
+//   PUB5 empty batches follow while a member fails. So that member learns of its gap as soon as it is
+//        back, and the next message disconnects no subscriber that has come since.
 #pragma once
 
 #include <deque>
@@ -43,7 +45,9 @@ class Publisher {
     uint64_t unacknowledged = 0;  // the last batch that it was sent; 0: it has acknowledged that
   };
 
+  void start_sending();
   void drain(Suspend s);
+  bool has_failing_member() const;
   void send_batch(Suspend s);
   void send_in_parts(Suspend s, const Message& message, size_t part_bytes);
   // Ends the first message that waits.
@@ -61,6 +65,7 @@ class Publisher {
   bool is_sending_ = false;
   OperationId last_;  // names this loop and its last batch
   std::map<NodeId, Member> members_;
+  Timer next_empty_batch_{*cluster_.host.clock};  // PUB5
   Lifetime lifetime_;
 };
 
