@@ -166,6 +166,17 @@ TEST_F(LockTableTest, APrepareThatMayWaitHasNoGrace) {
   EXPECT_FALSE(lock(claim_of(10, "b")));
 }
 
+// The claim would abort the write of each turn that it has waited for.
+TEST_F(LockTableTest, APrepareInAnOlderTurnHasItsWholeGrace) {
+  LockRequest in_turn = prepare_of(20, "a", /*restarts=*/false);
+  in_turn.terms.rank = Timestamp(5);
+  ASSERT_TRUE(lock(in_turn));
+  LockRequest waiting = claim_of(10, "a");
+  waiting.since = kNow - Duration::seconds(1);
+  EXPECT_FALSE(table_.check(waiting, kNow).is_granted());
+  EXPECT_TRUE(table_.check(waiting, kNow + kShortLock).is_granted());
+}
+
 // Two transactions would otherwise restart each other for as long as the explicit lock lasts.
 TEST_F(LockTableTest, AYoungerClaimRestartsNoPrepareThatWaitsForAnOldExplicitLock) {
   const Time later = kNow + kShortLock;

@@ -111,9 +111,10 @@ struct LockRequest {
 enum class LockVerdict : uint8_t { kPass, kPreempt, kWait, kRestart };
 
 bool is_own_lock(const LockTerms& request, const LockTerms& held);
-// A younger holder may take its lock again, or commit under it. Neither prolongs the grace.
+// A younger holder may take its lock again, or commit under it. Neither prolongs the grace. But a write in an
+// older turn is no younger holder: the request has waited for that turn rightly, so the grace begins with the prepare.
 inline Time old_from(const LockRequest& request, const LockTerms& held, Time granted) {
-  return request.terms.seniority() < held.age ? std::min(granted, request.since) : granted;
+  return request.terms.seniority() < held.seniority() ? std::min(granted, request.since) : granted;
 }
 // For another's lock that overlaps, where one of the two is exclusive. `is_old`: kShortLock has passed since
 // old_from().
