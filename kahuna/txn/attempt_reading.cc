@@ -83,6 +83,8 @@ void Attempt::State::read_single_partition(const std::string& key, bool checks_o
   request.limit = checks_only || options.is_included ? 1 : 0;
   send_read(std::move(request),
             [self = shared_from_this(), done = std::move(done)](Result<Reply> reply) mutable {
+              // A node's own transactions have the age of their unit.
+              if (reply && self->options.queues) self->assign_age(reply->age);
               if (!reply || reply->body.empty()) return done(std::move(reply));
               const auto checked = Body<Checked>::read(reply->body);
               if (!checked) return done(strange());

@@ -31,10 +31,16 @@ bool overtakes(const Request& fast, const Request& slow) {
 }
 
 // The first attempt holds nothing, and the second may lose its place to an older transaction.
-Violation check_slow_writer(const Request& request) {
-  constexpr int64_t kBodiesMax = 3;
+Violation check_slow_writer(const Round& round, const Request& request) {
+  // An age is drawn at a node, so a request that begins a little later may be the older one.
+  constexpr Duration kAgeDrawnWithin = Duration::millis(50);
+  const bool has_older_rival = std::ranges::any_of(round.requests, [&](const Request& other) {
+    return &other != &request && other.began_at < request.began_at + kAgeDrawnWithin &&
+           other.ended_at > request.began_at + request.body &&
+           std::ranges::find_first_of(other.keys, request.keys) != other.keys.end();
+  });
   const int64_t bodies = std::ranges::count(request.attempts, request.keys.size(), &Values::size);
-  if (bodies <= kBodiesMax) return {};
+  if (bodies <= (has_older_rival ? 3 : 2)) return {};
   return with_witness(fmt::format("a slow writer runs its body {} times", bodies), request);
 }
 
@@ -49,7 +55,7 @@ Violation check_request(const Round& round, const Request& request) {
     return with_witness(fmt::format("a transaction needs {} attempts", request.attempts.size()),
                         request);
   if (request.body > Duration())
-    return is_write(request) ? check_slow_writer(request) : Violation();
+    return is_write(request) ? check_slow_writer(round, request) : Violation();
   const size_t overtaken = std::ranges::count_if(
       round.requests, [&](const Request& other) { return overtakes(other, request); });
   if (overtaken <= kOvertakesPerClientMax * round.clients) return {};

@@ -155,11 +155,17 @@ TEST_F(ContentionChecker, ComparesAWriterOnlyWithThoseOfItsKeys) {
   EXPECT_TRUE(reports("client 1 has 0 successes"));
 }
 
-TEST_F(ContentionChecker, RejectsAFourthBodyOfASlowWriter) {
+TEST_F(ContentionChecker, RejectsAThirdBodyOfASlowWriter) {
   round.must_progress = true;
   Request& slow = transfer();
   slow.body = Duration::millis(1'500);
-  slow.attempts = {before, {{0, 0}}, before, before};  // the second one ends at a read
+  slow.attempts = {before, {{0, 0}}, before};  // the second one ends at a read
+  EXPECT_TRUE(passes());
+  slow.attempts.push_back(before);
+  EXPECT_TRUE(reports("runs its body 3 times"));
+  Request& older = append({.keys = {0}, .has_lost = true, .client = 1});
+  older.began_at = slow.began_at;
+  older.ended_at = slow.began_at + Duration::seconds(2);
   EXPECT_TRUE(passes());
   slow.attempts.push_back(before);
   EXPECT_TRUE(reports("runs its body 4 times"));
