@@ -36,7 +36,7 @@ TABLES = {
     "wire": "Member Hello Request Route Item Response",
     "keys": "Put Extend Read Details History Version Versions Range List Listed Listing Hold",
     "counters": "Add Added",
-    "locks": "Acquire Granted Owner Holder Held",
+    "locks": "Acquire Granted Owner LockQuery Holder Waiter Held",
     "leases": "Grant Attach Attached Show Key=LeaseKey Shown",
     "sequences": "Sequence Alter Next Values",
     "txn": "Read=TxnRead Write Condition Step Transaction Found Results LocalRead Checked Key Confirm Queue Claim Claims Lock=TxnLock",

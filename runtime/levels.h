@@ -24,6 +24,8 @@ inline constexpr SemanticLevel kImportEpochLevel{13};    // only the importer wr
 inline constexpr SemanticLevel kTokenExpiryLevel{13};    // a user's token may expire
 inline constexpr SemanticLevel kTokenFloorLevel{13};     // an import raises the fencing tokens
 inline constexpr SemanticLevel kBcryptLevel{13};         // accounts of keyspaces have etcd's hashes
+inline constexpr SemanticLevel kLockLimitLevel{13};      // a shared lock may have a limit
+inline constexpr SemanticLevel kTakenNumbersLevel{13};   // a commit takes numbers of a sequence
 inline constexpr SemanticLevel kMemberNumbersLevel{13};  // each member has a number of its own
 
 }  // namespace kahuna

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	pb "kahuna/api/v1"
@@ -34,6 +35,16 @@ func LockTTL(ttl time.Duration) LockOption {
 
 // Shared holds the lock together with others that share it.
 func Shared() LockOption { return func(r *pb.AcquireRequest) { r.Shared = true } }
+
+// Limit makes the lock a semaphore: so many holders share it at most. All give the same limit.
+func Limit(holders int) LockOption {
+	return func(r *pb.AcquireRequest) {
+		r.Limit = int64(holders)
+		if holders == 0 { // the server would read 0 as no limit, and must refuse it
+			r.Limit = -1
+		}
+	}
+}
 
 // About describes the holder to others.
 func About(text string) LockOption { return func(r *pb.AcquireRequest) { r.About = text } }
@@ -80,7 +91,9 @@ func (c *Client) TryLock(ctx context.Context, name string, options ...LockOption
 }
 
 func (c *Client) lockRequest(name string, options []LockOption) *pb.AcquireRequest {
-	return applied(&pb.AcquireRequest{Name: name, Owner: rand.Text(), TtlMs: millis(10 * time.Second), Ephemeral: c.ephemeral}, options)
+	request := applied(&pb.AcquireRequest{Name: name, Owner: rand.Text(), TtlMs: millis(10 * time.Second), Ephemeral: c.ephemeral}, options)
+	request.Shared = request.Shared && request.Limit == 0 // a server that ignores the limit must not exceed it
+	return request
 }
 
 func (c *Client) acquire(ctx context.Context, request *pb.AcquireRequest) (*Lock, error) {
@@ -98,6 +111,9 @@ func (c *Client) acquire(ctx context.Context, request *pb.AcquireRequest) (*Lock
 		err = renew(ctx)
 	}
 	if errors.Is(err, ErrConditionFailed) {
+		if _, holders, isNamed := strings.Cut(err.Error(), ": it is "); isNamed {
+			return nil, fmt.Errorf("%w: it is %s", ErrLocked, holders)
+		}
 		return nil, ErrLocked
 	}
 	if err != nil {

@@ -39,7 +39,7 @@ auto grant_of(Callback<void(Result<Grant>)> done) {
   return [done = std::move(done)](Result<Reply> reply) mutable {
     if (!reply) return done(fail(std::move(reply.error())));
     Grant grant{.granted = reply->done, .token = reply->revision};
-    if (!reply->done) return done(grant);
+    if (!reply->done) return done(Grant{.token = grant.token, .holders = std::move(reply->body)});
     const auto body = Body<locks::Granted>::read(reply->body);
     if (!body) return done(strange());
     grant.left = of_millis((*body)->left_ms());
@@ -68,8 +68,9 @@ void acquire_lock(Client& client, std::string_view name, const LockOptions& opti
     };
     const auto owner = bytes(options.owner);
     const auto about = bytes(options.about);
-    return locks::CreateAcquire(builder, owner, lock_millis(options.ttl), options.shared, about,
-                                wait > Duration() ? lock_millis(wait) : 0);
+    return locks::CreateAcquire(
+        builder, owner, lock_millis(options.ttl), options.shared && options.limit == 0, about,
+        wait > Duration() ? lock_millis(wait) : 0, /*attempt=*/0, options.limit);
   });
   client.ask(std::move(request), grant_of(std::move(done)));
 }
@@ -92,8 +93,9 @@ void unlock(Client& client, std::string_view name, std::string_view owner,
              });
 }
 
-void show_lock(Client& client, std::string_view name, Callback<void(Result<LockInfo>)> done) {
-  client.ask({.kind = kShow, .key = key_of(name)},
+static void query_lock(Client& client, std::string_view name, std::string body,
+                       Callback<void(Result<LockInfo>)> done) {
+  client.ask({.kind = kShow, .key = key_of(name), .body = std::move(body)},
              [name = std::string(name), done = std::move(done)](Result<Reply> reply) mutable {
                if (!reply) return done(fail(std::move(reply.error())));
                const auto held = Body<locks::Held>::read(reply->body);
@@ -105,9 +107,24 @@ void show_lock(Client& client, std::string_view name, Callback<void(Result<LockI
                                            .about = text_of(each->about()),
                                            .token = Revision(each->token()),
                                            .shared = each->shared(),
-                                           .left = of_millis(each->left_ms())});
+                                           .left = of_millis(each->left_ms()),
+                                           .limit = each->limit()});
+               for (const locks::Waiter* each : all((*held)->waiters()))
+                 info.waiters.push_back({text_of(each->about()), each->shared()});
                done(std::move(info));
              });
+}
+
+void show_lock(Client& client, std::string_view name, Callback<void(Result<LockInfo>)> done) {
+  query_lock(client, name, {}, std::move(done));
+}
+
+void show_lock_and_waiters(Client& client, std::string_view name,
+                           Callback<void(Result<LockInfo>)> done) {
+  query_lock(client, name, make_body([](auto& builder) {
+               return locks::CreateLockQuery(builder, /*names_waiters=*/true);
+             }),
+             std::move(done));
 }
 
 void list_locks(Client& client, std::string_view prefix, std::string_view from,
@@ -131,7 +148,7 @@ void list_locks(Client& client, std::string_view prefix, std::string_view from,
     if (page->left == 0) return page->done(std::move(page->page));
     for (size_t i = 0; i < names->items.size(); ++i) {
       const std::string name = names->items[i].key.substr(partition::kLockPrefix.size());
-      show_lock(client, name, [page, i](Result<LockInfo> info) {
+      show_lock_and_waiters(client, name, [page, i](Result<LockInfo> info) {
         if (info)
           page->found[i] = std::move(*info);
         else
@@ -158,6 +175,7 @@ struct Lock::State {
   bool held = false;
   uint64_t round = 0;  // rises with each take() and release()
   Revision token;
+  std::string holders;
   Time ends;  // by this clock, counted from the sending of the last granted request
   TimerId renewal = 0, end = 0;
 
@@ -209,6 +227,9 @@ Revision Lock::token() const {
 }
 const std::string& Lock::owner() const {
   return state_->options.owner;
+}
+const std::string& Lock::holders() const {
+  return state_->holders;
 }
 Time Lock::safe_until() const {
   return state_->safe_until();
@@ -310,6 +331,7 @@ struct Keeper {
                        return done(true);
                      if (!goes_on) return done(false);  // replies take longer than the time to live
                    } else if (!goes_on) {
+                     alive->holders = std::move(answer->holders);
                      return done(false);
                    }
                    take(alive, until, std::move(done));

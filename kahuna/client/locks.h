@@ -17,6 +17,7 @@
 namespace kahuna::client {
 
 inline constexpr Duration kLockTtl = Duration::seconds(10);  // the default
+inline constexpr uint32_t kLockLimitMax = 1'000;
 
 struct LockOptions {
   // 1 to 256 bytes. An owner that requests its lock again gets the same token, so each holder needs
@@ -28,6 +29,8 @@ struct LockOptions {
   std::optional<Duration> wait = Duration();  // none: without limit
   // The most by which two machines' clock rates may differ. Lock gives up its lock so much earlier.
   int clock_error_percent = 10;
+  // A semaphore: it is shared with so many holders at most. All give the same limit.
+  uint32_t limit = 0;
 };
 
 // --- one request each ---
@@ -36,6 +39,7 @@ struct Grant {
   bool granted = false;  // false: others hold it
   Revision token;        // the fencing token; of the newest holder when it was not granted
   Duration left;         // of the hold, when the server answered
+  std::string holders;   // when it was not granted, such as "held by 'web-1' (token 7)"
 };
 // May return without the lock before the wait is over. Then call it again, as Lock does.
 void acquire_lock(Client& client, std::string_view name, const LockOptions& options,
@@ -52,13 +56,22 @@ struct LockHolder {
   Revision token;
   bool shared = false;
   Duration left;
+  uint32_t limit = 0;  // 0: none
+};
+struct LockWaiter {
+  std::string about;
+  bool shared = false;
 };
 struct LockInfo {
   std::string name;
   std::vector<LockHolder> holders;  // none: it is free
   uint32_t waiting = 0;             // requests
+  std::vector<LockWaiter> waiters;  // the next one first
 };
+// It only counts the waiters.
 void show_lock(Client& client, std::string_view name, Callback<void(Result<LockInfo>)> done);
+void show_lock_and_waiters(Client& client, std::string_view name,
+                           Callback<void(Result<LockInfo>)> done);
 
 // Held locks whose names begin with a prefix, ordered by name.
 struct LockPage {
@@ -88,6 +101,8 @@ class Lock {
   bool held() const;
   Revision token() const;
   const std::string& owner() const;
+  // As in Grant, after take() has returned false.
+  const std::string& holders() const;
   // When `lost` runs unless the lock is renewed, and when another owner may get the lock.
   Time safe_until() const;
   Time ends() const;

@@ -1,4 +1,4 @@
-// One lock: exclusive and shared owners, re-entry, renewals, expiry, and the queue of its waiters.
+// One lock: exclusive and shared owners, a limit, re-entry, renewals, expiry, and the queue of its waiters.
 #include "kahuna/client/locks.h"
 
 #include <algorithm>
@@ -6,10 +6,10 @@
 #include <map>
 #include <ranges>
 
-#include "kahuna/client/partitions.h"
 #include "kahuna/client/scripts.h"
 #include "kahuna/client/transactions.h"
 #include "kahuna/partition/format/position.h"
+#include "runtime/levels.h"
 #include "runtime/probe.h"
 #include "sim/models/model_test.h"
 
@@ -23,6 +23,8 @@ constexpr Duration kLongWait = Duration::seconds(60);
 class LockModel {
  public:
   explicit LockModel(ModelTest& test) : test_(test), name_(test.name() + "-lock") {
+    if (test.random().chance(1, 2) && !test.state().workload.may_lack(kLockLimitLevel))
+      limit_ = static_cast<uint32_t>(test.random().between(1, 3));
     if (test.random().chance(1, 4))
       test.use_ephemeral_store([this] {
         const client::Grant grant = request({.owner = "prober"}).value_or(client::Grant());
@@ -51,6 +53,8 @@ class LockModel {
       list();
     } else if (dice < 17) {
       disturb();
+    } else if (dice < 18) {
+      request_another_limit();
     }
     if (dice >= 17 || random.chance(1, 2)) show();
     if (random.chance(1, 2)) write_fenced();
@@ -62,8 +66,12 @@ class LockModel {
     if (holders_.empty()) acquire(new_owner(), random.chance(1, 2));
     test_.assume_calm();
     const uint64_t dice = waiters_.size() < 2 ? random.below(4) : random.below(12);
-    if (dice < 3)
-      enqueue(random.chance(1, 2), kLongWait);
+    if (random.chance(1, 6))
+      request_another_limit();
+    else if (holders_.size() > 1 && random.chance(1, 3))
+      unlock_each();
+    else if (dice < 3)
+      enqueue(random.chance(limit_ == 0 ? 3 : 5, 6), kLongWait);
     else if (dice < 4)
       time_out();
     else if (dice < 7)
@@ -82,24 +90,9 @@ class LockModel {
   // The waiters keep their order.
   void move_leader_under_waiters() {
     if (waiters_.size() < 2 || test_.limits().has_single_replicas) return;
-    const auto survey = test_.call<client::Survey>("list the partitions", [&](auto done) {
-      client::list_partitions(test_.client(), std::move(done));
-    });
-    const std::string position =
-        partition::position_of(std::string(partition::kLockPrefix) + name_);
-    const client::Survey::Partition* holding = nullptr;
-    for (const auto& range : survey.partitions | std::views::drop(1))
-      if ((range.start_key.empty() ? partition::position_of_hash(range.start_hash)
-                                   : partition::position_of(range.start_key)) <= position)
-        holding = &range;
-    if (!holding || holding->voters.empty()) return;
-    const std::string& node = holding->voters[test_.random().below(holding->voters.size())];
-    SOMETIMES(sim_model_pins_a_leader);
-    const auto moved = test_.attempt<void>("move the leader to " + node, [&](auto done) {
-      test_.client().move_leader(holding->id, node, std::move(done));
-    });
-    if (moved && node != holding->leader) SOMETIMES(sim_model_moves_the_leader_of_waiters);
+    const bool moved = test_.move_leader_of(std::string(partition::kLockPrefix) + name_);
     // A newcomer may reach the next leader before the waiters do.
+    if (moved) SOMETIMES(sim_model_moves_the_leader_of_waiters);
     if (moved) enqueue(/*shared=*/false, kLongWait);
     test_.sleep(test_.tolerance());
     while (test_.going() && !waiters_.empty()) {
@@ -161,7 +154,40 @@ class LockModel {
     return std::next(holders_.begin(), place)->first;
   }
   bool fits(bool shared) const {
-    return holders_.empty() || (shared && holders_.begin()->second.shared);
+    return holders_.empty() || (shared && holders_.begin()->second.shared && has_room(0));
+  }
+  // Beside so many new holders.
+  bool has_room(size_t admitted) const {
+    return limit_ == 0 || holders_.size() + admitted < limit_;
+  }
+
+  // It is refused at once, also behind waiters.
+  void request_another_limit() {
+    if (holders_.empty() || !holders_.begin()->second.shared ||
+        test_.state().workload.may_lack(kLockLimitLevel))
+      return;
+    const uint32_t other = limit_ != 0 && test_.random().chance(1, 2) ? 0 : limit_ + 1;
+    const Duration wait =
+        test_.random().chance(1, 2) ? Duration::seconds(5) + test_.tolerance() * 2 : Duration();
+    const auto reply =
+        request({.owner = new_owner(), .shared = true, .wait = wait, .limit = other});
+    const std::string theirs =
+        limit_ == 0 ? "have no limit" : fmt::format("have the limit {}", limit_);
+    test_.expect(!reply && reply.error().text.contains(theirs),
+                 "a request with another limit is told that of the holders");
+    test_.expect_when_calm(test_.now() - test_.call_began() < Duration::seconds(4),
+                           "a request with another limit does not wait");
+  }
+
+  // All holders leave at once, so the requests for their permits are under way together.
+  void unlock_each() {
+    const auto left = std::make_shared<size_t>(holders_.size());
+    test_.log("unlock each holder");
+    for (const std::string& owner : holders_ | std::views::keys)
+      client::unlock(test_.client(), name_, owner,
+                     [left](const Result<bool>& done) { *left -= done.value_or(false) ? 1 : 0; });
+    if (!test_.wait_for([&] { return *left == 0; }, kLongWait)) test_.abandon();
+    holders_.clear();
   }
 
   Result<client::Grant> request(const client::LockOptions& options) {
@@ -173,14 +199,24 @@ class LockModel {
 
   void acquire(const std::string& owner, bool shared, Duration wait = {}) {
     const Duration ttl = test_.draw_long_ttl();
-    const auto reply = request(
-        {.owner = owner, .about = about(owner), .ttl = ttl, .shared = shared, .wait = wait});
+    const auto reply = request({.owner = owner,
+                                .about = about(owner),
+                                .ttl = ttl,
+                                .shared = shared,
+                                .wait = wait,
+                                .limit = shared ? limit_ : 0});
     const auto own = holders_.find(owner);
     const bool upgrades = own != holders_.end() && own->second.shared && !shared;
     test_.expect_equal(reply.has_value(), !upgrades, "whether a lock request is valid");
     if (!reply) return;
     test_.expect_equal(reply->granted, own != holders_.end() || fits(shared),
                        "whether a lock is granted");
+    if (!reply->granted && !test_.state().workload.may_lack(kLockLimitLevel))
+      test_.expect(std::ranges::any_of(holders_,
+                                       [&](const auto& each) {
+                                         return reply->holders.contains(about(each.first));
+                                       }),
+                   "a refusal names a holder", reply->holders);
     if (!reply->granted)
       return test_.expect_equal(reply->token.value(), newest_token_, "the token of a refusal");
     if (own == holders_.end()) {
@@ -278,7 +314,7 @@ class LockModel {
 
   client::LockInfo info() {
     return test_.call<client::LockInfo>("show the lock", [&](auto done) {
-      client::show_lock(test_.client(), name_, std::move(done));
+      client::show_lock_and_waiters(test_.client(), name_, std::move(done));
     });
   }
 
@@ -287,7 +323,9 @@ class LockModel {
     for (const client::LockHolder& holder : shown.holders) {
       const auto own = holders_.find(holder.owner);
       test_.expect(own != holders_.end() && holder.token.value() == own->second.token &&
-                       holder.shared == own->second.shared && holder.about == about(holder.owner),
+                       holder.shared == own->second.shared &&
+                       holder.limit == (holder.shared ? limit_ : 0) &&
+                       holder.about == about(holder.owner),
                    "a lock shows its holders", holder.owner);
       if (own != holders_.end()) test_.expect_left(holder.left, own->second.deadline);
     }
@@ -316,7 +354,8 @@ class LockModel {
                                       .about = about(owner),
                                       .ttl = test_.draw_long_ttl(),
                                       .shared = shared,
-                                      .wait = wait},
+                                      .wait = wait,
+                                      .limit = shared ? limit_ : 0},
                                      test_.fastest_clock(),
                                      connects ? test_.connect() : nullptr,
                                      std::make_shared<std::optional<Result<client::Grant>>>()});
@@ -334,8 +373,8 @@ class LockModel {
     std::vector<std::pair<int64_t, std::string>> admitted;
     std::map<std::string, Holder> together;
     while (test_.going() && !waiters_.empty() && fits(waiters_.front().options.shared) &&
-           (together.empty() ||
-            (together.begin()->second.shared && waiters_.front().options.shared))) {
+           (together.empty() || (together.begin()->second.shared &&
+                                 waiters_.front().options.shared && has_room(together.size())))) {
       const Waiter& first = waiters_.front();
       const std::optional<client::Grant> grant = await_reply(first, test_.tolerance());
       test_.expect(grant && grant->granted, "the first waiter gets a free lock promptly");
@@ -347,7 +386,9 @@ class LockModel {
       admitted.emplace_back(grant->token.value(), first.options.owner);
       waiters_.pop_front();
     }
-    // Shared waiters that enter together may do so in any order.
+    // Shared waiters that enter together may do so in any order, unless they compete for permits.
+    test_.expect(limit_ == 0 || std::ranges::is_sorted(admitted),
+                 "permits go in the order of the queue");
     std::ranges::sort(admitted);
     for (const auto& [token, owner] : admitted) add_holder(owner, together[owner]);
     client::LockInfo shown;
@@ -361,6 +402,9 @@ class LockModel {
                    waiter.options.owner);
     }
     test_.expect_equal(size_t{shown.waiting}, waiters_.size(), "the number of a lock's waiters");
+    test_.expect(std::ranges::equal(shown.waiters, waiters_, {}, &client::LockWaiter::about,
+                                    [](const Waiter& each) { return each.options.about; }),
+                 "a lock names its waiters in their order");
     expect_holders(shown);
   }
 
@@ -413,6 +457,7 @@ class LockModel {
   std::map<std::string, Holder> holders_;
   std::list<Waiter> waiters_;
   uint64_t owners_ = 0;
+  uint32_t limit_ = 0;  // of its shared holders
   int64_t first_token_ = -1, newest_token_ = -1;
 };
 

@@ -1,11 +1,13 @@
 #include "sim/models/model_test.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "kahuna/client/keys.h"
 #include "kahuna/client/partitions.h"
 #include "kahuna/client/transactions.h"
+#include "kahuna/partition/format/position.h"
 #include "runtime/probe.h"
 
 namespace kahuna::sim {
@@ -59,6 +61,24 @@ std::unique_ptr<client::Client> ModelTest::connect(Duration attempt_timeout_min)
   options.attempt_timeout = std::max(options.attempt_timeout, attempt_timeout_min);
   options.entity = kModelEntities + (setup_.serial * kClientsOfATest) + clients_++;
   return client::Client::create(host(), std::move(options));
+}
+
+bool ModelTest::move_leader_of(const std::string& key) {
+  const auto survey = call<client::Survey>("list the partitions", [&](auto done) {
+    client::list_partitions(client(), std::move(done));
+  });
+  const std::string position = partition::position_of(key);
+  const client::Survey::Partition* holding = nullptr;
+  for (const auto& range : survey.partitions | std::views::drop(1))
+    if ((range.start_key.empty() ? partition::position_of_hash(range.start_hash)
+                                 : partition::position_of(range.start_key)) <= position)
+      holding = &range;
+  if (!holding || holding->voters.empty()) return false;
+  const std::string& node = holding->voters[random().below(holding->voters.size())];
+  SOMETIMES(sim_model_pins_a_leader);
+  return attempt<void>("move the leader to " + node,
+                       [&](auto done) { client().move_leader(holding->id, node, std::move(done)); })
+      .has_value();
 }
 
 void ModelTest::log(std::string line) {

@@ -111,6 +111,8 @@ class ModelTest {
   // Splits the partition at a stored key, or may merge the child of that split. Does so once each, and
   // only in runs whose partitions change. Returns the child of a split.
   std::optional<PartitionId> split_or_merge(const std::string& key);
+  // Pins the leader of a stored key's partition to any of its voters. True: that has succeeded.
+  bool move_leader_of(const std::string& key);
   void log(std::string line);
 
   // --- expectations ---
@@ -191,6 +193,7 @@ void test_locks(ModelTest& test);
 void test_order(ModelTest& test);
 void test_queue(ModelTest& test);
 void test_scripts(ModelTest& test);
+void test_sequences(ModelTest& test);
 void test_skew(ModelTest& test);
 void test_transaction_locks(ModelTest& test);
 void test_transactions(ModelTest& test);

@@ -1,5 +1,6 @@
 // Clients take exclusive and shared locks, hold them for a while, and release or abandon them. In true
-// time, two owners must never believe that they hold one lock, unless both share it.
+// time, two owners must never believe that they hold one lock, unless both share it. A semaphore
+// must never have more such owners than its limit.
 
 #include "kahuna/client/locks.h"
 
@@ -11,6 +12,7 @@
 #include <vector>
 
 #include "kahuna/partition/format/position.h"
+#include "runtime/levels.h"
 #include "runtime/probe.h"
 #include "sim/workloads/anomaly.h"
 #include "sim/workloads/native_families.h"
@@ -20,10 +22,12 @@ namespace kahuna::sim {
 namespace {
 
 constexpr uint64_t kLocks = 3;
+constexpr std::string_view kSemaphoreName = "permits";
+constexpr int64_t kSemaphoreLimit = 3;
 constexpr uint64_t kLockTtlMsMin = 500, kLockTtlMsMax = 3'000, kWaitMsMax = 4'000;
 constexpr Duration kFinalLockWait = Duration::seconds(5);
 
-// kWrite takes a lock for the owner in `value`; `argument` is 1 if it is shared. kDelete releases it.
+// kWrite takes a lock for the owner in `value`; `argument` is 1 if it is shared, or the limit. kDelete releases it.
 // kExists records that the owner no longer believes that it holds the lock.
 class LocksGenerator final : public Generator {
  public:
@@ -32,11 +36,15 @@ class LocksGenerator final : public Generator {
 
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
-    const std::string name = fmt::format("lock{}", draws.below(kLocks));
+    const bool is_semaphore =
+        draws.chance(1, 3) && !issuer_.state().workload.may_lack(kLockLimitLevel);
+    const std::string name =
+        is_semaphore ? std::string(kSemaphoreName) : fmt::format("lock{}", draws.below(kLocks));
     if (draws.chance(1, 12)) return unlock_another(name, arrival);
     client::LockOptions options{.ttl =
                                     Duration::millis(draws.between(kLockTtlMsMin, kLockTtlMsMax))};
-    options.shared = draws.chance(1, 4);
+    options.shared = draws.chance(1, 4) && !is_semaphore;
+    if (is_semaphore && draws.chance(9, 10)) options.limit = kSemaphoreLimit;
     if (draws.chance(2, 3)) options.wait = Duration::millis(draws.between(1, kWaitMsMax));
     // Most holds are short, so that a lock changes hands often.
     if (draws.chance(3, 4))
@@ -78,7 +86,7 @@ class LocksGenerator final : public Generator {
     options.owner = owner_of(owner);
     options.clock_error_percent = kClockErrorPercent;
     Operation op = owner_operation(name, arrival, Function::kWrite, owner);
-    op.argument = options.shared ? 1 : 0;
+    op.argument = options.shared ? 1 : options.limit;
     const OperationNumber number = issuer_.begin(op);
     Hold& added = held_[owner];
     added.name = name;
@@ -171,9 +179,15 @@ std::optional<Anomaly> check_lock(const Operations& operations,
     beliefs.push_back({.take = op,
                        .from = op->completed,
                        .to = end == ends.end() ? op->completed : end->second,
-                       .shared = op->argument == 1});
+                       .shared = op->argument >= 1});
   }
   std::ranges::sort(beliefs, {}, &Belief::from);
+  for (auto next = beliefs.begin(); next != beliefs.end() && clocks_are_sound; ++next) {
+    const int64_t limit = next->take->argument;
+    const auto is_held = [&](const Belief& earlier) { return next->from < earlier.to; };
+    if (limit > 1 && std::count_if(beliefs.begin(), next, is_held) >= limit)
+      return Anomaly{"it has more holders than its limit", next->take};
+  }
   for (size_t i = 0; i < beliefs.size(); ++i)
     for (size_t j = i + 1; j < beliefs.size(); ++j) {
       const Belief &a = beliefs[i], &b = beliefs[j];

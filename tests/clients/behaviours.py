@@ -106,6 +106,17 @@ def a_lock_renews_itself_and_fences(do, other):
     do.expect("holder ~lock", "none")
 
 
+def a_semaphore_has_its_limit(do, other):
+    first = do("lock", "~permits", 30_000, 0, 2)
+    assert int(other("lock", "~permits", 30_000, 0, 2)) > int(first)
+    other.expect("lock ~permits 30000 0 2", "busy")
+    other.expect("lock ~permits 30000 5000 3", "invalid")
+    do.expect("unlock ~permits", "ok")
+    assert int(do("lock", "~permits", 30_000, 0, 2)) > int(first) + 1
+    do.expect("unlock ~permits", "ok")
+    other.expect("unlock ~permits", "ok")
+
+
 def transactions_retry_and_see_one_instant(do, other):
     def work(client, source, target):
         for _ in range(30):
@@ -141,6 +152,7 @@ BEHAVIOURS = [
     a_list_is_whole_and_in_order,
     keys_end_with_their_time_or_their_lease,
     a_lock_renews_itself_and_fences,
+    a_semaphore_has_its_limit,
     transactions_retry_and_see_one_instant,
     a_script_computes_its_key,
     a_watch_sees_what_follows_its_start,

@@ -25,10 +25,11 @@ class LockQueuesTest : public testing::Test {
     return std::string(holds(first) ? "first" : "") + (holds(second) ? "second" : "");
   }
 
-  TxnNode::Told acquire(std::string_view owner, uint64_t wait_ms) {
+  TxnNode::Told acquire(std::string_view owner, uint64_t wait_ms, bool shared = false,
+                        uint32_t limit = 0) {
     return send(partition::kLock, make_body([&](auto& builder) {
                   return locks::CreateAcquire(builder, bytes_in(builder, owner), /*ttl_ms=*/60'000,
-                                              /*shared=*/false, /*about=*/0, wait_ms);
+                                              shared, /*about=*/0, wait_ms, /*attempt=*/0, limit);
                 }));
   }
   void unlock(std::string_view owner) {
@@ -83,6 +84,32 @@ TEST_F(LockQueuesTest, AnOwnerThatGivesUpEndsAllItsRequests) {
   EXPECT_FALSE((*second)->ok());
   EXPECT_EQ((*other)->answer, Answer::kDone);
   EXPECT_EQ(waiting(), 0u);
+}
+
+TEST_F(LockQueuesTest, EachFreePermitGoesToTheNextWaiter) {
+  std::vector<TxnNode::Told> replies;
+  for (const char* owner : {"a", "b", "c", "d", "e"})
+    replies.push_back(acquire(owner, 3'000, /*shared=*/false, /*limit=*/2));
+  const auto granted = [&] {
+    std::string each;
+    for (const auto& reply : replies)
+      each += *reply && (*reply)->answer == Answer::kDone ? 'y' : '-';
+    return each;
+  };
+  EXPECT_EQ(granted(), "yy---");
+  unlock("b");
+  EXPECT_EQ(granted(), "yyy--");
+  unlock("");
+  EXPECT_EQ(granted(), "yyyyy");
+}
+
+TEST_F(LockQueuesTest, AllReadersFollowAWriter) {
+  acquire("writer", 0);
+  for (const char* owner : {"a", "b", "c"}) acquire(owner, 3'000, /*shared=*/true);
+  acquire("next writer", 3'000);
+  EXPECT_EQ(waiting(), 4u);
+  unlock("writer");
+  EXPECT_EQ(waiting(), 1u);
 }
 
 }  // namespace

@@ -34,6 +34,19 @@ class LockTest : public testing::Test {
                }),
                now);
   }
+  Reply permit(const std::string& owner, uint32_t limit, const std::string& behind = "",
+               SemanticLevel level = kLockLimitLevel) {
+    const std::string body = make_body([&](auto& builder) {
+      const auto its = bytes(builder, owner);
+      return locks::CreateAcquire(builder, its, 1000, false, its, 0, 0, limit);
+    });
+    return replica_.stage(
+        {.kind = kLock,
+         .operation = {.client = 7, .sequence = ++sequence_},
+         .key = std::string(kLockPrefix) + "job",
+         .body = behind.empty() ? body : lock_attempt(body, LockAttempt::kWaits, behind)},
+        LogTime(0), level);
+  }
   Reply with_owner(CommandKind kind, const std::string& owner, uint64_t now, uint64_t ttl_ms = 0) {
     return ask(kind, "job", make_body([&](auto& builder) {
                  flatbuffers::Offset<flatbuffers::Vector<uint8_t>> named;
@@ -55,6 +68,27 @@ class LockTest : public testing::Test {
   TestReplica replica_;
   uint64_t sequence_ = 0;
 };
+
+TEST_F(LockTest, ALimitBoundsTheHolders) {
+  EXPECT_EQ(room_after(permit("a", 2).body), 1u);
+  EXPECT_EQ(permit("b", 2).revision, Revision(1));
+  const Reply busy = permit("c", 2);
+  EXPECT_EQ(busy.outcome, Outcome::kNotSet);
+  EXPECT_EQ(busy.body, "held by 'a' (token 0), 'b' (token 1)");
+  EXPECT_EQ(permit("a", 2).revision, Revision(0)) << "a holder enters again";
+  EXPECT_TRUE(permit("c", 3).body.starts_with("the lock's holders have the limit 2,"));
+  EXPECT_EQ(lock("c", 0, 1000, /*shared=*/true).outcome, Outcome::kUnfit);
+  unlock("a", 0);
+  EXPECT_EQ(permit("d", 2, /*behind=*/"c").body, kPermitIsFree);
+  EXPECT_EQ(permit("c", 2, /*behind=*/"b").outcome, Outcome::kDone);
+}
+
+TEST_F(LockTest, AnEntryOfAnOlderLevelWithALimitIsExclusive) {
+  EXPECT_EQ(permit("a", 2, "", kOldestLiveLevel).outcome, Outcome::kDone);
+  const Reply busy = permit("b", 2, "", kOldestLiveLevel);
+  EXPECT_EQ(busy.outcome, Outcome::kNotSet);
+  EXPECT_EQ(busy.body, "");
+}
 
 TEST_F(LockTest, AFencePassesExactlyWhileItsHoldExists) {
   const auto passes = [&](uint64_t token, uint64_t now) {

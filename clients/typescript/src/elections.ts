@@ -35,7 +35,7 @@ export class Election {
   async leader(options: AbortOptions = {}): Promise<Holder | undefined> {
     checkOptions(options, 'signal');
     const sender = senderFor(this.#dispatcher, options);
-    return (await showLock((request) => sender.call(request), this.name))[0].holders[0];
+    return (await showLock((request) => sender.call(request), this.name, false))[0].holders[0];
   }
 
   /**

@@ -7,10 +7,11 @@ import { jsonOf, withJson } from './json';
 import { listKeys } from './listings';
 import { Kind, Outcome } from './protocol';
 import { randomBytes } from './runtime';
-import { Acquire, Granted, Held, Owner } from './schema';
+import { Acquire, Granted, Held, LockQuery, Owner } from './schema';
 import { checkOptions, millis, toBytes, toText } from './values';
 
 const PREFIX = '__kahuna:~lock:';
+const HOLDERS_MAX = 1000;
 const WAIT_MS_MAX = 30_000; // of one request; the next request keeps its place in the queue
 
 export interface LockOptions {
@@ -20,6 +21,8 @@ export interface LockOptions {
   waitMs?: number;
   /** Hold it together with other shared holders. */
   shared?: boolean;
+  /** A semaphore: share it among so many holders at most. All give the same limit. */
+  limit?: number;
   /** Describes this holder to others. Default: the host and the process id. */
   about?: string;
   /** Ends the wait with the signal's reason. It does not affect a lock that is held. */
@@ -56,9 +59,12 @@ export async function acquireLock(
   name: string,
   options: LockOptions,
 ): Promise<Lock> {
-  checkOptions(options, 'ttlMs', 'waitMs', 'shared', 'about', 'signal');
+  checkOptions(options, 'ttlMs', 'waitMs', 'shared', 'limit', 'about', 'signal');
   const { runtime, timeoutMs } = dispatcher;
-  const { shared, signal } = options;
+  const { limit, signal } = options;
+  if (limit !== undefined && !(Number.isInteger(limit) && limit >= 1 && limit <= HOLDERS_MAX))
+    throw new InvalidRequest(`limit is ${String(limit)}; pass 1 to ${HOLDERS_MAX} holders`);
+  const shared = options.shared && !limit;
   checkSignal(signal);
   if (typeof (options.about ?? '') !== 'string')
     throw new InvalidRequest(
@@ -75,8 +81,9 @@ export async function acquireLock(
       return (await dispatcher.call({ kind, key, body }, how)).outcome === Outcome.Done;
     };
   const bodyFor = (waitMs: number) =>
-    Acquire.encode({ owner, ttlMs: BigInt(ttlMs), shared, about, waitMs: BigInt(waitMs) });
+    Acquire.encode({ owner, ttlMs: BigInt(ttlMs), shared, limit, about, waitMs: BigInt(waitMs) });
   let wasGranted = false;
+  let holders = '';
   let lock: Lock | undefined;
   let unanswered: PartialRequest | undefined;
   const unregister = dispatcher.register(async (timeoutMs) => {
@@ -106,7 +113,10 @@ export async function acquireLock(
       unanswered = { kind: Kind.Lock, key, body: bodyFor(waitsMs) };
       const response = await dispatcher.call(unanswered, { waitsMs, signal, inPlace: true });
       unanswered = undefined;
-      if (response.outcome !== Outcome.Done) continue;
+      if (response.outcome !== Outcome.Done) {
+        holders = response.body.length > 0 ? `; it is ${toText(response.body)}` : '';
+        continue;
+      }
       wasGranted = true;
       let lastsMs = Math.min(ttlMs, Number(Granted.decode(response.body).leftMs));
       if (runtime.now() - sent > lastsMs / 10) {
@@ -118,7 +128,7 @@ export async function acquireLock(
       lock = new Lock(name, response.revision, dispatcher.ephemeral, terms, sent, lastsMs);
       if (lock.held) return lock;
     } while (runtime.now() < deadline);
-    throw new LockBusy(`the lock '${name}' was not free within ${options.waitMs} ms`);
+    throw new LockBusy(`the lock '${name}' was not free within ${options.waitMs} ms${holders}`);
   } catch (error) {
     if (!signal?.aborted) dispatcher.checkOpen(); // the close withdraws the request
     if (wasGranted || !(error instanceof LockBusy)) await terms.end(WITHDRAW_MS).catch(() => {});
@@ -134,6 +144,8 @@ export interface Holder {
   shared: boolean;
   /** The time that is left unless it renews. */
   ttlMs: number;
+  /** Of a semaphore. */
+  limit?: number;
 }
 
 export interface LockInfo {
@@ -141,16 +153,30 @@ export interface LockInfo {
   /** Empty if the lock is free. */
   holders: Holder[];
   waiting: number;
+  /** The description of each, the next one first. */
+  waiters: string[];
 }
 
 /** @internal Also returns the revision of the lock's record. */
-export async function showLock(call: Call, name: string): Promise<[LockInfo, bigint]> {
-  const response = await call({ kind: Kind.LockShow, key: lockKey(name) });
+export async function showLock(
+  call: Call,
+  name: string,
+  namesWaiters = true,
+): Promise<[LockInfo, bigint]> {
+  const body = LockQuery.encode({ namesWaiters });
+  const response = await call({ kind: Kind.LockShow, key: lockKey(name), body });
   const held = Held.decode(response.body);
-  const holders = held.holders.map(({ about, token, shared, leftMs }) =>
-    withJson({ about: toText(about), token, shared, ttlMs: Number(leftMs) }),
+  const holders = held.holders.map(({ about, token, shared, leftMs, limit }) =>
+    withJson({
+      about: toText(about),
+      token,
+      shared,
+      ttlMs: Number(leftMs),
+      ...(limit > 0 && { limit }),
+    }),
   );
-  return [{ name, holders, waiting: held.waiting }, response.revision];
+  const waiters = held.waiters.map(({ about }) => toText(about));
+  return [{ name, holders, waiting: held.waiting, waiters }, response.revision];
 }
 
 /** @internal */

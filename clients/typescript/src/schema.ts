@@ -394,6 +394,8 @@ export interface Acquire {
   about: Buffer;
   waitMs: bigint;
   attempt: number;
+  limit: number;
+  behind: Buffer;
 }
 export const Acquire = new Table<Acquire>([
   ['owner', 0, 'bytes', EMPTY],
@@ -402,15 +404,19 @@ export const Acquire = new Table<Acquire>([
   ['about', 3, 'bytes', EMPTY],
   ['waitMs', 4, 'Q', 0n],
   ['attempt', 5, 'B', 0],
+  ['limit', 6, 'I', 0],
+  ['behind', 7, 'bytes', EMPTY],
 ]);
 
 export interface Granted {
   leftMs: bigint;
   shared: boolean;
+  room: number;
 }
 export const Granted = new Table<Granted>([
   ['leftMs', 0, 'Q', 0n],
   ['shared', 1, '?', false],
+  ['room', 2, 'I', 0],
 ]);
 
 export interface Owner {
@@ -422,6 +428,13 @@ export const Owner = new Table<Owner>([
   ['ttlMs', 1, 'Q', 0n],
 ]);
 
+export interface LockQuery {
+  namesWaiters: boolean;
+}
+export const LockQuery = new Table<LockQuery>([
+  ['namesWaiters', 0, '?', false],
+]);
+
 export interface Holder {
   owner: Buffer;
   about: Buffer;
@@ -429,6 +442,7 @@ export interface Holder {
   shared: boolean;
   deadline: bigint;
   leftMs: bigint;
+  limit: number;
 }
 export const Holder = new Table<Holder>([
   ['owner', 0, 'bytes', EMPTY],
@@ -437,15 +451,27 @@ export const Holder = new Table<Holder>([
   ['shared', 3, '?', false],
   ['deadline', 4, 'Q', 0n],
   ['leftMs', 5, 'Q', 0n],
+  ['limit', 6, 'I', 0],
+]);
+
+export interface Waiter {
+  about: Buffer;
+  shared: boolean;
+}
+export const Waiter = new Table<Waiter>([
+  ['about', 0, 'bytes', EMPTY],
+  ['shared', 1, '?', false],
 ]);
 
 export interface Held {
   holders: Holder[];
   waiting: number;
+  waiters: Waiter[];
 }
 export const Held = new Table<Held>([
   ['holders', 0, [Holder], []],
   ['waiting', 1, 'I', 0],
+  ['waiters', 2, [Waiter], []],
 ]);
 
 export interface Grant {
@@ -521,6 +547,8 @@ export interface Sequence {
   next: bigint;
   exhausted: boolean;
   isUnconfirmed: boolean;
+  hasBlock: boolean;
+  blockNext: bigint;
 }
 export const Sequence = new Table<Sequence>([
   ['increment', 0, 'q', 0n],
@@ -531,6 +559,8 @@ export const Sequence = new Table<Sequence>([
   ['next', 5, 'q', 0n],
   ['exhausted', 6, '?', false],
   ['isUnconfirmed', 7, '?', false],
+  ['hasBlock', 8, '?', false],
+  ['blockNext', 9, 'q', 0n],
 ]);
 
 export interface Alter {
@@ -542,6 +572,7 @@ export interface Alter {
   next: bigint | undefined;
   exhausted: boolean | undefined;
   ifRevision: bigint | undefined;
+  ifCreatedBy: bigint;
 }
 export const Alter = new Table<Alter>([
   ['increment', 0, 'q', undefined],
@@ -552,17 +583,20 @@ export const Alter = new Table<Alter>([
   ['next', 5, 'q', undefined],
   ['exhausted', 6, '?', undefined],
   ['ifRevision', 7, 'q', undefined],
+  ['ifCreatedBy', 8, 'Q', 0n],
 ]);
 
 export interface Next {
   count: bigint;
   idempotency: Buffer;
   asMany: boolean;
+  unlessGapless: boolean;
 }
 export const Next = new Table<Next>([
   ['count', 0, 'Q', 0n],
   ['idempotency', 1, 'bytes', EMPTY],
   ['asMany', 2, '?', false],
+  ['unlessGapless', 3, '?', false],
 ]);
 
 export interface Values {

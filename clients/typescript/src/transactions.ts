@@ -332,7 +332,7 @@ export class Transaction {
       throw new InvalidRequest('only durable locks can guard writes, and only durable keys');
     const token = integer('token', lock.token);
     this.#name(lock.name);
-    const [{ holders }, revision] = await showLock(this.#call, lock.name);
+    const [{ holders }, revision] = await showLock(this.#call, lock.name, false);
     if (!holders.some((holder) => holder.token === token))
       throw new LockLost(`the lock '${lock.name}' is not held with the token ${token}`);
     // As in kahuna/partition/format/fence.h.
@@ -534,6 +534,7 @@ export class Transaction {
       limit: Number(checksOnly),
     });
     if (found.queued === Queued.Restart) throw this.#conflictOn(found.value);
+    if (found.age) this.#claims.setAge(found.age); // a node of 0.5.0 sends none
     const checked = found.body.length > 0 ? schema.Checked.decode(found.body) : undefined;
     if (checked && !checked.holds) throw this.#conflictOn(checked.conflict);
     const revision = found.outcome === Outcome.Found ? found.revision : -1n;

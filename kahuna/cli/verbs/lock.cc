@@ -2,6 +2,8 @@
 #include <unistd.h>
 
 #include <array>
+#include <optional>
+#include <utility>
 
 #include "kahuna/cli/calls/calls.h"
 #include "kahuna/cli/calls/times.h"
@@ -26,6 +28,7 @@ class LockVerb : public Verb {
     syntax.verb("lock", "run a program while holding a lock: kahuna lock NAME -- COMMAND");
     syntax.argument("name", name_, "the lock's name");
     syntax.option("--shared", shared_, "hold the lock together with other shared holders");
+    syntax.option("--limit", limit_, "a semaphore: share the lock among so many holders at most");
     declare_program(syntax);
     syntax.option("--ttl", ttl_, "the lock expires this long after its last renewal");
     syntax.option("--wait", wait_,
@@ -47,6 +50,9 @@ class LockVerb : public Verb {
       ASSIGN_OR_RETURN(options_.wait, read_duration("--wait", wait_));
     }
     options_.shared = shared_;
+    if (limit_ && (*limit_ < 1 || std::cmp_greater(*limit_, client::kLockLimitMax)))
+      return fail(ErrorCode::kInvalid, "--limit is 1 to 1000 holders");
+    options_.limit = static_cast<uint32_t>(limit_.value_or(0));
     if (releases_on_exit_ && command_.empty())
       return fail(ErrorCode::kInvalid, "--release-on-exit needs a program: add -- COMMAND");
     return {};
@@ -69,6 +75,7 @@ class LockVerb : public Verb {
   std::string name_, ttl_ = "10s", wait_;
   std::vector<std::string> command_;
   client::LockOptions options_;
+  std::optional<int64_t> limit_;
   bool shared_ = false, releases_on_exit_ = false;
 };
 

@@ -75,7 +75,9 @@ class Holder {
     if (!taken) return end(failed(taken.error(), connect_));
     if (!*taken) {
       if (connect_.json) print_json(Object().truth("taken", false));
-      console::print_error("kahuna: others hold the lock; 'kahuna locks' shows them\n");
+      console::print_error(
+          "kahuna: the lock is {}\n",
+          lock_.holders().empty() ? "held; 'kahuna locks' shows its holders" : lock_.holders());
       return end(kNegative);
     }
     if (!job_) return print_grant();

@@ -83,7 +83,7 @@ class Unlock final : public Verb {
 class Locks final : public Verb {
  public:
   void declare(Syntax& syntax) override {
-    syntax.verb("locks", "print each lock's holders and its number of waiters");
+    syntax.verb("locks", "print each lock's holders and waiters");
     syntax.optional("prefix", prefix_, "only locks with this prefix; without it, every lock",
                     Takes::kBytes);
   }
@@ -111,23 +111,34 @@ class Locks final : public Verb {
   static void print(const client::LockInfo& lock) {
     for (const client::LockHolder& holder : lock.holders)
       console::print("{}  {} by {} ({}), token {}, {} left{}\n", console::listed(lock.name),
-                     holder.shared ? "shared" : "held", console::listed(holder.about),
-                     console::listed(holder.owner), holder.token.value(),
-                     short_duration(holder.left),
+                     holder.limit != 0 ? fmt::format("shared with limit {}", holder.limit)
+                     : holder.shared   ? "shared"
+                                       : "held",
+                     console::listed(holder.about), console::listed(holder.owner),
+                     holder.token.value(), short_duration(holder.left),
                      lock.waiting == 0 ? "" : fmt::format(", {} waiting", lock.waiting));
+    for (const client::LockWaiter& waiter : lock.waiters)
+      console::print("{}  wanted by {}\n", console::listed(lock.name),
+                     console::listed(waiter.about));
   }
   static Object to_json(const client::LockInfo& lock) {
-    std::vector<std::string> holders;
+    std::vector<std::string> holders, waiters;
+    waiters.reserve(lock.waiters.size());
+    for (const client::LockWaiter& waiter : lock.waiters)
+      waiters.push_back(
+          Object().text_or_bytes("about", waiter.about).truth("shared", waiter.shared).take());
     for (const client::LockHolder& holder : lock.holders) {
       Object out;
       out.text_or_bytes("owner", holder.owner).text_or_bytes("about", holder.about);
       out.number("token", holder.token.value()).truth("shared", holder.shared);
+      if (holder.limit != 0) out.number("limit", holder.limit);
       holders.push_back(out.number("left_ms", holder.left.millis()).take());
     }
     return Object()
         .text_or_bytes("name", lock.name)
         .number("waiting", lock.waiting)
-        .list("holders", std::move(holders));
+        .list("holders", std::move(holders))
+        .list("waiters", std::move(waiters));
   }
 
   std::string prefix_;

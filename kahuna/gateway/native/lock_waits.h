@@ -17,7 +17,7 @@ class LockWaits {
  public:
   void on_request(uint64_t id, const node::Request& request) {
     if (request.kind() != partition::kLock) return;
-    if (partition::lock_wait_ms(request.command.body) == 0) return;
+    if (partition::lock_wanted(request.command.body).wait_ms == 0) return;
     withdrawals_.insert_or_assign(id, node::withdrawal_of(request));
   }
   void on_answer(uint64_t id) {

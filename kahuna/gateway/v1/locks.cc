@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include "kahuna/client/leases.h"
 #include "kahuna/gateway/v1/call.h"
@@ -39,10 +40,14 @@ Outcome acquire(Call& call) {
   const Input& in = call.in;
   ASSIGN_OR_RETURN(const auto ttl, in.ttl());
   ASSIGN_OR_RETURN(const auto wait, in.millis("wait_ms", 0, kWaitMsMax));
+  const int64_t limit = in.number_if("limit").value_or(0);
+  if (limit < 0 || std::cmp_greater(limit, client::kLockLimitMax))
+    return fail(ErrorCode::kInvalid, "limit is 1 to 1000 holders, or 0 for none");
   client::LockOptions options{.owner = in.text("owner"),
                               .about = in.text("about"),
                               .ttl = ttl.value_or(client::kLockTtl),
-                              .shared = in.flag("shared")};
+                              .shared = in.flag("shared"),
+                              .limit = static_cast<uint32_t>(limit)};
   const bool is_anonymous = options.owner.empty() && !call.client.settings.operation;
   if (options.owner.empty()) options.owner = client::lease_name(call.client.draw());
   options.wait = std::max(call.begin_wait(wait.value_or(Duration())) - call.now(), Duration());
@@ -54,6 +59,7 @@ Outcome acquire(Call& call) {
   if (!grant) return fail(grant.error());
   if (grant->granted) return report_hold(call, options.owner, *grant);
   std::string text = "another owner holds the lock";
+  if (!grant->holders.empty()) text += ": it is " + grant->holders;
   if (wait && options.wait < *wait)
     text += "; the timeout of the call or of a proxy has shortened the wait";
   return refuse(Code::kFailedPrecondition, std::move(text));
@@ -81,19 +87,25 @@ void add_holder(Output& out, std::string_view field, const client::LockHolder& h
                      .text("about", holder.about)
                      .number("token", holder.token.value())
                      .flag("shared", holder.shared)
-                     .number("ttl_ms", holder.left.millis()));
+                     .number("ttl_ms", holder.left.millis())
+                     .number("limit", holder.limit));
 }
 
 void add_lock(Output& out, std::string_view field, const client::LockInfo& info) {
   Output lock = out.inner(field);
   lock.text("name", info.name);
   for (const client::LockHolder& holder : info.holders) add_holder(lock, "holders", holder);
-  out.add(field, lock.number("waiting", info.waiting));
+  lock.number("waiting", info.waiting);
+  for (const client::LockWaiter& waiter : info.waiters) {
+    Output its = lock.inner("waiters");
+    lock.add("waiters", its.text("about", waiter.about).flag("shared", waiter.shared));
+  }
+  out.add(field, lock);
 }
 
 Outcome get_lock(Call& call) {
-  ASSIGN_OR_RETURN(const auto info,
-                   call.ask<client::LockInfo>(client::show_lock, call.in.bytes("name")));
+  ASSIGN_OR_RETURN(const auto info, call.ask<client::LockInfo>(client::show_lock_and_waiters,
+                                                               call.in.bytes("name")));
   add_lock(call.out, "lock", info);
   return {};
 }

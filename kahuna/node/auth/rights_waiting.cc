@@ -183,7 +183,8 @@ void send_as(const std::shared_ptr<Caller>& caller, FrontendApi& service, Reques
   }
   if (permission == Permission::kWatch)
     responder = make_counted<AuthorizedWatch>(Admitted{caller, service, request, responder, id});
-  if (request.kind() == partition::kLock && partition::lock_wait_ms(request.command.body) > 0)
+  if (request.kind() == partition::kLock &&
+      partition::lock_wanted(request.command.body).wait_ms > 0)
     responder = make_counted<AuthorizedLockWait>(Admitted{caller, service, request, responder, id});
   if (request.kind() == kScriptRequest || request.kind() == kUsersRequest ||
       request.kind() == kAuditRequest)

@@ -268,7 +268,7 @@ Result<> Ephemeral::make_room(const partition::Command* command) {
   const KeyUses::Use* use = command ? uses_.touch(partition::position_of(command->key)) : nullptr;
   // A lock that is held gets no further exclusive holder.
   const bool is_held = use && use->is_held && command->kind == partition::kLock;
-  const bool adds_nothing = (is_held && !partition::is_shared(command->body)) ||
+  const bool adds_nothing = (is_held && !partition::lock_wanted(command->body).shared) ||
                             (command && state_.executed(command->operation));
   if (adds_nothing || memory_.make_room()) return {};
   SOMETIMES(ephemeral_memory_full_of_locks);

@@ -1,11 +1,17 @@
 #include "kahuna/node/handlers/lock_queues.h"
 
 #include <algorithm>
+#include <ranges>
+#include <set>
 #include <utility>
 #include <vector>
 
 #include "kahuna/partition/state/kinds.h"
+#include "runtime/level_refusal.h"
 #include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/locks_generated.h"
+#include "schemas/tables.h"
 
 namespace kahuna::node {
 
@@ -28,12 +34,17 @@ LockQueues::LockQueues(Host& host, Service& service) : host_(host), service_(ser
     withdraw(id_of(call.request.command.key, call.request.ephemeral), call.request.command);
     call.done({.answer = Answer::kDone});
   };
-  const auto check = [](const Request& request, PartitionId) -> std::optional<Response> {
-    if (request.own || !partition::is_attempt(request.command.body)) return std::nullopt;
-    return Response{.error = {ErrorCode::kInvalid, "only a leader tries again"}};
+  const auto check = [this](const Request& request, PartitionId) -> std::optional<Response> {
+    if (request.own) return std::nullopt;
+    const partition::LockWanted wanted = partition::lock_wanted(request.command.body);
+    if (wanted.is_attempt)
+      return Response{.error = {ErrorCode::kInvalid, "only a leader tries again"}};
+    if (wanted.limit == 0 || service_.view().level() >= kLockLimitLevel) return std::nullopt;
+    return Response{.error =
+                        level_refusal("a lock with a limit needs this version on all members")};
   };
   const auto waits = [](const Request& request, PartitionId) {
-    return !request.own && partition::lock_wait_ms(request.command.body) > 0;
+    return !request.own && partition::lock_wanted(request.command.body).wait_ms > 0;
   };
   Handlers& handlers = service.handlers();
   handlers.add(partition::kLock,
@@ -43,7 +54,8 @@ LockQueues::LockQueues(Host& host, Service& service) : host_(host), service_(ser
                                   .serve = serve_withdrawal});
   handlers.add(partition::kLockShow,
                {.before_read = [this](partition::Query& query, bool ephemeral) {
-                 query.waiting = waiting(id_of(query.key, ephemeral));
+                 const auto asked = Body<locks::LockQuery>::read(query.body);
+                 query.body = show(id_of(query.key, ephemeral), asked && (*asked)->names_waiters());
                }});
   handlers.add(partition::kUnlock, {.on_proposed = [this](const std::string& lock,
                                                           const std::string& body, bool ephemeral) {
@@ -66,7 +78,7 @@ LockQueues::Waiter* LockQueues::find(Queue& queue, uint64_t number) {
 std::unique_ptr<LockQueues::Waiter> LockQueues::remove(Queue& queue, size_t at) {
   std::unique_ptr<Waiter> waiter = std::move(queue.waiters[at]);
   queue.waiters.erase(queue.waiters.begin() + static_cast<ptrdiff_t>(at));
-  if (--queue.owners[waiter->owner] == 0) queue.owners.erase(waiter->owner);
+  if (--queue.owners[waiter->wanted.owner] == 0) queue.owners.erase(waiter->wanted.owner);
   host_.clock->cancel(waiter->timer);
   return waiter;
 }
@@ -85,7 +97,7 @@ uint64_t LockQueues::place_for(Queue& queue, const std::string& owner) {
 
 void LockQueues::keep_place(const std::string& lock, Queue& queue, const Waiter& waiter,
                             Time returns_by) {
-  queue.left.push_back({waiter.owner, waiter.place, schedule_erasure(lock), returns_by});
+  queue.left.push_back({waiter.wanted.owner, waiter.place, schedule_erasure(lock), returns_by});
 }
 
 // Returns the end of a place that is kept from now on.
@@ -108,7 +120,8 @@ std::vector<LockWait> LockQueues::first_waiters() const {
   for (const auto& [lock, queue] : queues_)
     if (const Waiter* first = queue.waiters.empty() ? nullptr : queue.waiters[0].get();
         first && first->has_waited)
-      all.push_back({first->request.command.key, first->owner, first->since, host_.clock->now()});
+      all.push_back(
+          {first->request.command.key, first->wanted.owner, first->since, host_.clock->now()});
   return all;
 }
 
@@ -134,15 +147,14 @@ void LockQueues::add(Request&& request, CountedPtr<Responder> responder, Done do
   if (!responder->is_there()) return done(connection_closed());
   Queue& queue = queues_[lock];
   auto waiter = std::make_unique<Waiter>();
-  waiter->owner = partition::lock_owner(request.command.body);
+  waiter->wanted = partition::lock_wanted(request.command.body);
   waiter->number = next_++;
-  waiter->place = place_for(queue, waiter->owner);
-  waiter->shared = partition::is_shared(request.command.body);
+  waiter->place = place_for(queue, waiter->wanted.owner);
   waiter->since = host_.clock->now();
   waiter->has_waited = !queue.waiters.empty();
   const Time until = request.deadline.end_of_wait(
-      host_.clock->now(), Duration::millis(static_cast<int64_t>(std::min(
-                              partition::lock_wait_ms(request.command.body), uint64_t{1} << 40))));
+      host_.clock->now(),
+      Duration::millis(static_cast<int64_t>(std::min(waiter->wanted.wait_ms, uint64_t{1} << 40))));
   waiter->request = std::move(request);
   waiter->responder = std::move(responder);
   waiter->done = std::move(done);
@@ -152,18 +164,16 @@ void LockQueues::add(Request&& request, CountedPtr<Responder> responder, Done do
   const auto place = std::find_if(queue.waiters.begin(), queue.waiters.end(),
                                   [&](const auto& other) { return other->place > waiter->place; });
   Waiter& added = **queue.waiters.insert(place, std::move(waiter));
-  ++queue.owners[added.owner];
+  ++queue.owners[added.wanted.owner];
   added.last = closed_;
   attempt(lock, queue, added);
 }
 
 void LockQueues::attempt(const std::string& lock, Queue& queue, Waiter& waiter) {
-  const bool leads_queue =
-      queue.waiters.front().get() == &waiter ||
-      (waiter.shared &&
-       std::all_of(queue.waiters.begin(), queue.waiters.end(), [&](const auto& other) {
-         return other->shared || other->place >= waiter.place;
-       }));
+  const auto place = std::ranges::find_if(queue.waiters, [&](const auto& other) {
+    return other.get() == &waiter || !other->under_way || !other->shares_with(waiter);
+  });
+  const bool leads_queue = place->get() == &waiter;
   const bool awaits_a_return = std::ranges::any_of(queue.left, [&](const Left& left) {
     return left.place < waiter.place && host_.clock->now() < left.returns_by;
   });
@@ -172,13 +182,14 @@ void LockQueues::attempt(const std::string& lock, Queue& queue, Waiter& waiter) 
                          : first     ? LockAttempt::kWaits
                                      : LockAttempt::kBehind;
   // During a hand-over the log refuses the request, so no waiter gets a place that the next leader lacks.
-  if (as == LockAttempt::kBehind && queue.hand_over == 0) return look(lock, queue, waiter);
-  propose(lock, queue, waiter, as);
+  if (as == LockAttempt::kBehind && queue.hand_over == 0) return look(lock, waiter);
+  const bool follows =
+      as == LockAttempt::kWaits && waiter.wanted.limit != 0 && place != queue.waiters.begin();
+  if (follows) SOMETIMES(permits_are_offered_together);
+  propose(lock, queue, waiter, as, follows ? (*std::prev(place))->wanted.owner : "");
 }
 
-void LockQueues::look(const std::string& lock, Queue& queue, Waiter& waiter) {
-  waiter.under_way = true;
-  waiter.seen = queue.freed;
+void LockQueues::look(const std::string& lock, const Waiter& waiter) {
   Request request;
   request.command.kind = partition::kLockShow;
   request.command.key = waiter.request.command.key;
@@ -188,21 +199,22 @@ void LockQueues::look(const std::string& lock, Queue& queue, Waiter& waiter) {
                lifetime_.guard([this, lock, number = waiter.number](Response&& shown) {
                  const auto found = queues_.find(lock);
                  Waiter* looking = found == queues_.end() ? nullptr : find(found->second, number);
-                 if (!looking) return;
-                 if (shown.ok() && partition::is_held_by(shown.body, looking->owner))
+                 if (!looking || looking->under_way) return;
+                 if (!shown.ok()) return on_answer(lock, number, std::move(shown));
+                 if (partition::needs_no_turn(shown.body, looking->wanted))
                    return propose(lock, found->second, *looking, LockAttempt::kBehind);
-                 if (shown.ok()) shown.answer = Answer::kWaits;
-                 on_answer(lock, number, std::move(shown));
+                 looking->has_waited = true;
                }));
 }
 
-void LockQueues::propose(const std::string& lock, Queue& queue, Waiter& waiter, LockAttempt as) {
+void LockQueues::propose(const std::string& lock, Queue& queue, Waiter& waiter, LockAttempt as,
+                         std::string_view behind) {
   waiter.under_way = true;
   waiter.seen = queue.freed;
   Request request = waiter.request;
   request.own = request.forwarded = true;
   request.deadline = {};  // the node's default
-  request.command.body = partition::lock_attempt(waiter.request.command.body, as);
+  request.command.body = partition::lock_attempt(waiter.request.command.body, as, behind);
   service_.ask(
       std::move(request), lifetime_.guard([this, lock, number = waiter.number,
                                            hand_over = queue.hand_over](Response&& response) {
@@ -228,7 +240,7 @@ void LockQueues::on_answer(const std::string& lock, uint64_t number, Response&& 
   }
   if (response.ok() && response.answer == Answer::kWaits) {
     waiter->has_waited = true;
-    const bool missed = waiter->seen != queue.freed;
+    const bool missed = waiter->seen != queue.freed || response.body == partition::kPermitIsFree;
     if (waiter->last || missed) return attempt(lock, queue, *waiter);
     SOMETIMES(request_waits_for_a_lock);
     return;
@@ -245,29 +257,33 @@ void LockQueues::answer(const std::string& lock, Queue& queue, size_t at, Respon
   const Time now = host_.clock->now();
   if (LockWaits& waits = service_.activity().waits;
       waiter->has_waited && waits.would_keep(now, now - waiter->since))
-    waits.add({waiter->request.command.key, waiter->owner, waiter->since, now,
+    waits.add({waiter->request.command.key, waiter->wanted.owner, waiter->since, now,
                granted ? LockWait::End::kGranted : LockWait::End::kGaveUp});
   // A client retries at once if its operation was too old, or has met a hand-over. The waiters behind it wait for that.
   const bool returns =
       (response.error.code == ErrorCode::kTooOld || (queue.hand_over != 0 && !response.ok())) &&
       !waiter->is_gone() && !waiter->given_up;
   const Time next_offer = host_.clock->now() + (returns ? kReturn : Duration());
-  if (!granted) {
-    keep_place(lock, queue, *waiter, next_offer);
-    ++queue.freed;  // the proposals for the others may have come too early
-  }
-  // A shared hold admits other shared holds, and a waiter that leaves may have been next. This needs a turn of
-  // its own, because an offer may be in progress.
-  if (returns || ((waiter->shared || !granted) && !queue.waiters.empty()))
-    host_.clock->call_at(next_offer, lifetime_.guard([this, lock] { offer(lock); }));
+  if (!granted) keep_place(lock, queue, *waiter, next_offer);
+  // LKQ6. A waiter that leaves may have been next, and a new holder may have been released already.
+  const bool has_held_back = waiter->seen != queue.freed && !queue.waiters.empty() &&
+                             !waiter->shares_with(*queue.waiters.front());
+  size_t room = !granted || has_held_back ? 1 : 0;
+  if (granted && waiter->wanted.shared)
+    room = waiter->wanted.limit == 0 ? SIZE_MAX
+                                     : std::max<size_t>(room, partition::room_after(response.body));
+  // This needs a turn of its own, because an offer may be in progress.
+  if (returns || (room > 0 && !queue.waiters.empty()))
+    host_.clock->call_at(next_offer, lifetime_.guard([this, lock, room] { offer(lock, room); }));
   erase_if_unused(lock);
   waiter->done(std::move(response));
 }
 
-void LockQueues::offer(const std::string& lock) {
+void LockQueues::offer(const std::string& lock, size_t count) {
   const auto found = queues_.find(lock);
   if (found == queues_.end()) return;
   Queue& queue = found->second;
+  ++queue.freed;  // the attempts that are under way may have come too early
   for (size_t at = 0; at < queue.waiters.size();) {
     const Waiter& waiter = *queue.waiters[at];
     if (waiter.under_way || !waiter.is_gone()) {
@@ -282,9 +298,9 @@ void LockQueues::offer(const std::string& lock) {
   // A request may end at once, which changes the queue.
   std::vector<uint64_t> next;
   for (const auto& waiter : queue.waiters) {
-    if (!waiter->shared && !next.empty()) break;
+    if (next.size() == count || (!next.empty() && !waiter->shares_with(*queue.waiters.front())))
+      break;
     next.push_back(waiter->number);
-    if (!waiter->shared) break;
   }
   if (queue.waiters.empty()) return erase_if_unused(lock);
   for (const uint64_t number : next) {
@@ -302,7 +318,7 @@ void LockQueues::on_unlock(const std::string& lock, const std::string& body) {
   std::erase_if(found->second.left, [&](const Left& left) { return left.owner == owner; });
   std::vector<uint64_t> idle;
   for (const auto& waiter : found->second.waiters) {
-    if (owner.empty() || waiter->owner != owner) continue;
+    if (owner.empty() || waiter->wanted.owner != owner) continue;
     waiter->given_up = true;
     if (!waiter->under_way) idle.push_back(waiter->number);
   }
@@ -316,8 +332,9 @@ void LockQueues::on_unlock(const std::string& lock, const std::string& body) {
 void LockQueues::freed(const std::string& lock) {
   const auto found = queues_.find(lock);
   if (found == queues_.end()) return;
-  ++found->second.freed;
-  offer(lock);
+  const auto& waiters = found->second.waiters;
+  const auto idle = std::ranges::find_if_not(waiters, &Waiter::under_way);
+  offer(lock, static_cast<size_t>(idle - waiters.begin()) + 1);  // LKQ6
 }
 
 void LockQueues::on_time_over(const std::string& lock, uint64_t number) {
@@ -380,6 +397,22 @@ void LockQueues::close() {
 uint32_t LockQueues::waiting(std::string_view lock) const {
   const auto found = queues_.find(lock);
   return found == queues_.end() ? 0 : static_cast<uint32_t>(found->second.owners.size());
+}
+
+std::string LockQueues::show(std::string_view lock, bool names_waiters) const {
+  constexpr size_t kNamedBytesMax = size_t{1} << 20;
+  const auto found = queues_.find(lock);
+  if (found == queues_.end()) return {};
+  return make_body([&](auto& builder) {
+    if (!names_waiters) return locks::CreateHeld(builder, 0, waiting(lock));
+    std::set<std::string_view> owners;  // LKQ5
+    std::vector<flatbuffers::Offset<locks::Waiter>> named;
+    for (const auto& waiter : found->second.waiters)
+      if (const partition::LockWanted& its = waiter->wanted;
+          builder.GetSize() < kNamedBytesMax && owners.insert(its.owner).second)
+        named.push_back(locks::CreateWaiter(builder, bytes_in(builder, its.about), its.shared));
+    return locks::CreateHeld(builder, 0, waiting(lock), builder.CreateVector(named));
+  });
 }
 
 }  // namespace kahuna::node

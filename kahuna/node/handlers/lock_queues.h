@@ -7,7 +7,9 @@
 //        (lock_queues_handover.cc), so only a leader's failure, a split or a merge resets them;
 //   LKQ4 a request whose connection has closed is not proposed again. Its withdrawal releases no hold, because
 //        the client may have retried over another connection;
-//   LKQ5 a retry through another node may queue an owner twice. The owner counts once, and gives up both.
+//   LKQ5 a retry through another node may queue an owner twice. The owner counts once, and gives up both;
+//   LKQ6 a holder that leaves has one more waiter proposed, and a shared grant as many as it has left room for. So the log
+//        grows with the grants and departures, and not with the length of the queue.
 //
 // Each loop has one, for its partitions.
 #pragma once
@@ -60,6 +62,8 @@ class LockQueues {
   void close();
   // The number of owners that wait.
   uint32_t waiting(std::string_view lock) const;
+  // The lock's queue as a locks::Held without holders.
+  std::string show(std::string_view lock, bool names_waiters) const;
   // For each lock, the waiter that is next.
   std::vector<LockWait> first_waiters() const;
   size_t waiters() const {
@@ -75,8 +79,7 @@ class LockQueues {
     Request request;
     CountedPtr<Responder> responder;
     Done done;
-    std::string owner;
-    bool shared = false;
+    partition::LockWanted wanted;
     bool under_way = false;  // proposed, and not answered
     bool given_up = false;   // its owner has unlocked meanwhile
     bool withdrawn = false;
@@ -87,6 +90,9 @@ class LockQueues {
     Time since;
 
     bool is_gone() const { return withdrawn || !responder->is_there(); }
+    bool shares_with(const Waiter& other) const {
+      return wanted.shared && other.wanted.shared && wanted.limit == other.wanted.limit;
+    }
   };
   struct Left {
     std::string owner;
@@ -110,13 +116,15 @@ class LockQueues {
   Time schedule_erasure(const std::string& lock);
   void erase_if_unused(const std::string& lock);
   void attempt(const std::string& lock, Queue& queue, Waiter& waiter);
-  // Checks whether a waiter that is not next holds the lock already, so that queued requests cause no writes.
-  void look(const std::string& lock, Queue& queue, Waiter& waiter);
-  void propose(const std::string& lock, Queue& queue, Waiter& waiter, partition::LockAttempt as);
+  // Checks whether a waiter that is not next has its answer already, so that queued requests cause no writes.
+  // The waiter may be proposed meanwhile.
+  void look(const std::string& lock, const Waiter& waiter);
+  void propose(const std::string& lock, Queue& queue, Waiter& waiter, partition::LockAttempt as,
+               std::string_view behind = {});
   void on_answer(const std::string& lock, uint64_t number, Response&& response);
   void on_time_over(const std::string& lock, uint64_t number);
-  // Offers the lock to the next waiters.
-  void offer(const std::string& lock);
+  // Offers the lock to the first `count` waiters, as far as they can share it.
+  void offer(const std::string& lock, size_t count);
   void answer(const std::string& lock, Queue& queue, size_t at, Response&& response);
   void serve_handovers();
   PartitionId partition_of(std::string_view lock) const;

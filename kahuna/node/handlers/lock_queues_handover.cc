@@ -51,7 +51,7 @@ std::vector<HandOverNote> LockQueues::places_in(PartitionId partition) {
       if (left.until >= now) order[left.place] = {left.owner, now < left.returns_by};
     // A request that is under way may still get the lock. Its unlock then ends its place.
     for (const auto& waiter : queue.waiters)
-      order[waiter->place] = {waiter->owner, !waiter->last && !waiter->is_gone()};
+      order[waiter->place] = {waiter->wanted.owner, !waiter->last && !waiter->is_gone()};
     if (order.empty()) continue;
     notes.emplace_back(
         lock, make_body([&](auto& builder) {
@@ -79,7 +79,7 @@ void LockQueues::adopt_places(const HandOverNote& note) {
   Queue& queue = queues_[lock];
   queue.hand_over = 0;
   for (const auto& waiter : queue.waiters)
-    if (const auto rank = ranks.find(waiter->owner); rank != ranks.end())
+    if (const auto rank = ranks.find(waiter->wanted.owner); rank != ranks.end())
       waiter->place = first_ + rank->second;
   std::ranges::stable_sort(queue.waiters, {}, [](const auto& waiter) { return waiter->place; });
 

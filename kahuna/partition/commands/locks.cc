@@ -6,6 +6,7 @@
 #include "kahuna/partition/format/lock.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/state/change.h"
+#include "runtime/levels.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/locks_generated.h"
@@ -21,6 +22,7 @@ struct Holder {
   Revision token;
   bool shared = false;
   LogTime deadline;
+  uint32_t limit = 0;
 };
 
 std::vector<Holder> read_holders(std::string_view value) {
@@ -32,13 +34,14 @@ std::vector<Holder> read_holders(std::string_view value) {
                        .about = std::string(view_of(each->about())),
                        .token = Revision(each->token()),
                        .shared = each->shared(),
-                       .deadline = LogTime(each->deadline())});
+                       .deadline = LogTime(each->deadline()),
+                       .limit = each->limit()});
   return holders;
 }
 
-// Without `now`: in the form of the record. Otherwise in the form that clients see.
+// Without `now`: in the form of the record. Otherwise in the form that clients see, with the waiters of `queue`.
 std::string write_holders(const std::vector<Holder>& holders, std::optional<LogTime> now = {},
-                          uint32_t waiting = 0) {
+                          const locks::Held* queue = nullptr) {
   return make_body([&](auto& builder) {
     const auto bytes = [&](std::string_view text) {
       return builder.CreateVector(reinterpret_cast<const uint8_t*>(text.data()), text.size());
@@ -49,9 +52,16 @@ std::string write_holders(const std::vector<Holder>& holders, std::optional<LogT
       const auto about = bytes(each.about);
       all.push_back(locks::CreateHolder(builder, owner, about, each.token.value(), each.shared,
                                         now ? 0 : each.deadline.value(),
-                                        now ? time_left(each.deadline, *now) : 0));
+                                        now ? time_left(each.deadline, *now) : 0, each.limit));
     }
-    return locks::CreateHeld(builder, builder.CreateVector(all), waiting);
+    const auto list = builder.CreateVector(all);
+    if (!queue || !queue->waiters())
+      return locks::CreateHeld(builder, list, queue ? queue->waiting() : 0);
+    std::vector<flatbuffers::Offset<locks::Waiter>> waiters;
+    for (const locks::Waiter* each : *queue->waiters())
+      waiters.push_back(
+          locks::CreateWaiter(builder, bytes(view_of(each->about())), each->shared()));
+    return locks::CreateHeld(builder, list, queue->waiting(), builder.CreateVector(waiters));
   });
 }
 
@@ -81,14 +91,40 @@ auto find_owner(std::vector<Holder>& holders, std::string_view owner) {
                       [&](const Holder& each) { return each.owner == owner; });
 }
 
-Reply granted(const Holder& holder, const Change& change) {
+Reply granted(const Holder& holder, size_t holders, const Change& change) {
+  const uint32_t room = holder.limit == 0 ? 0 : holder.limit - static_cast<uint32_t>(holders);
   return {.outcome = Outcome::kDone,
           .revision = holder.token,
           .version = change.version(),
           .body = make_body([&](auto& builder) {
             return locks::CreateGranted(builder, time_left(holder.deadline, change.log_time()),
-                                        holder.shared);
+                                        holder.shared, room);
           })};
+}
+
+// Such as "held by 'web-1' (token 7), token 8 and 3 more".
+std::string names_of(const std::vector<Holder>& holders) {
+  constexpr size_t kNamedMax = 3, kNameBytesMax = 68;
+  std::string text = "held by ";
+  for (size_t i = 0; i < std::min(holders.size(), kNamedMax); ++i) {
+    const Holder& each = holders[i];
+    const std::string token = "token " + std::to_string(each.token.value());
+    const std::string name = "'" + each.about + "' (" + token + ")";
+    if (i > 0) text += ", ";
+    text += !each.about.empty() && name.size() <= kNameBytesMax ? name : token;
+  }
+  static_assert((kNamedMax * (kNameBytesMax + 2)) + 24 <= kReplyBodyBytesMax);
+  if (holders.size() > kNamedMax)
+    text += " and " + std::to_string(holders.size() - kNamedMax) + " more";
+  return text;
+}
+
+std::string other_limit_text(uint32_t held, uint32_t wanted) {
+  const auto shown = [](uint32_t limit) {
+    return limit == 0 ? "no limit" : "the limit " + std::to_string(limit);
+  };
+  return "the lock's holders have " + shown(held) + ", and this request has " + shown(wanted) +
+         "; use theirs, or wait until all have left";
 }
 
 Result<> validate_owner(std::string_view owner) {
@@ -114,26 +150,28 @@ std::string with_deadlines(std::string_view value, const std::function<LogTime(L
   return write_holders(holders);
 }
 
-uint64_t lock_wait_ms(std::string_view body) {
-  const auto acquire = Body<locks::Acquire>::read(body);
-  return acquire ? (*acquire)->wait_ms() : 0;
-}
-bool is_attempt(std::string_view body) {
-  const auto acquire = Body<locks::Acquire>::read(body);
-  return acquire && (*acquire)->attempt() != 0;
-}
-bool is_shared(std::string_view body) {
-  const auto acquire = Body<locks::Acquire>::read(body);
-  return acquire && (*acquire)->shared();
-}
-std::string lock_owner(std::string_view body) {
-  const auto acquire = Body<locks::Acquire>::read(body);
-  return acquire ? std::string(view_of((*acquire)->owner())) : std::string();
+LockWanted lock_wanted(std::string_view body) {
+  const auto read = Body<locks::Acquire>::read(body);
+  if (!read) return {};
+  const locks::Acquire& acquire = **read;
+  return {.owner = text_of(acquire.owner()),
+          .about = text_of(acquire.about()),
+          .wait_ms = acquire.wait_ms(),
+          .shared = acquire.shared() || acquire.limit() != 0,
+          .limit = acquire.limit(),
+          .is_attempt = acquire.attempt() != 0};
 }
 
-bool is_held_by(std::string_view shown, std::string_view owner) {
-  std::vector<Holder> holders = read_holders(shown);
-  return find_owner(holders, owner) != holders.end();
+uint32_t room_after(std::string_view granted) {
+  const auto read = Body<locks::Granted>::read(granted);
+  return read ? (*read)->room() : 0;
+}
+
+bool needs_no_turn(std::string_view shown, const LockWanted& wanted) {
+  return std::ranges::any_of(read_holders(shown), [&](const Holder& each) {
+    return each.owner == wanted.owner ||
+           (each.shared && wanted.shared && each.limit != wanted.limit);
+  });
 }
 
 std::string unlocking_owner(std::string_view body) {
@@ -141,7 +179,7 @@ std::string unlocking_owner(std::string_view body) {
   return unlock ? std::string(view_of((*unlock)->owner())) : std::string();
 }
 
-std::string lock_attempt(std::string_view body, LockAttempt attempt) {
+std::string lock_attempt(std::string_view body, LockAttempt attempt, std::string_view behind) {
   const auto acquire = Body<locks::Acquire>::read(body);
   if (!acquire) return {};
   return make_body([&](auto& builder) {
@@ -151,8 +189,9 @@ std::string lock_attempt(std::string_view body, LockAttempt attempt) {
     };
     const auto owner = copy((*acquire)->owner());
     const auto about = copy((*acquire)->about());
+    const auto earlier = behind.empty() ? 0 : bytes_in(builder, behind);
     return locks::CreateAcquire(builder, owner, (*acquire)->ttl_ms(), (*acquire)->shared(), about,
-                                0, uint8_t(attempt));
+                                0, uint8_t(attempt), (*acquire)->limit(), earlier);
   });
 }
 
@@ -163,6 +202,8 @@ Result<> validate_lock(const CommandView& command) {
   RETURN_IF_ERROR(validate_owner(view_of((*body)->owner())));
   if (view_of((*body)->about()).size() > kOwnerBytesMax)
     return fail(ErrorCode::kInvalid, "the description of a lock's owner has at most 256 bytes");
+  if (command.level >= kLockLimitLevel && (*body)->limit() > kHoldersMax)
+    return fail(ErrorCode::kInvalid, "a lock's limit is 1 to 1000 holders");
   return validate_lock_ttl((*body)->ttl_ms());
 }
 
@@ -172,10 +213,18 @@ Result<Reply> apply_lock(const CommandView& command, Change& change) {
   const auto attempt = LockAttempt(wanted.attempt());
   ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
   ASSIGN_OR_RETURN(std::vector<Holder> holders, holders_of(*found, change));
+  const bool knows_limits = change.level() >= kLockLimitLevel;
+  const uint32_t limit = knows_limits ? wanted.limit() : 0;
+  const bool shares = wanted.shared() || limit != 0;
+  const bool joins = shares && !holders.empty() && holders.front().shared;
+  if (joins && holders.front().limit != limit)  // X5
+    return Reply{.outcome = Outcome::kUnfit,
+                 .revision = found->revision,
+                 .body = other_limit_text(holders.front().limit, limit)};
   if (const auto own = find_owner(holders, view_of(wanted.owner())); own != holders.end()) {
-    if (!own->shared || wanted.shared()) {
+    if (!own->shared || shares) {
       own->deadline = std::max(own->deadline, log_deadline_of(wanted.ttl_ms(), change));
-      Reply reply = granted(*own, change);
+      Reply reply = granted(*own, holders.size(), change);
       write(change, change.position(), *found, found->revision, holders);
       return reply;
     }
@@ -183,12 +232,16 @@ Result<Reply> apply_lock(const CommandView& command, Change& change) {
                  .revision = found->revision,
                  .body = "this owner shares the lock: unlock it first"};
   }
-  const bool fits = holders.empty() || (wanted.shared() && holders.front().shared);
-  if (!fits || attempt == LockAttempt::kBehind) {
-    const bool waits = attempt != LockAttempt::kOnly;
-    return Reply{.outcome = waits ? Outcome::kWaits : Outcome::kNotSet,
-                 .revision = found->revision,
-                 .version = found->version};
+  const bool fits = holders.empty() || (joins && (limit == 0 || holders.size() < limit));
+  const bool overtakes = limit != 0 && wanted.behind() &&
+                         find_owner(holders, view_of(wanted.behind())) == holders.end();
+  if (!fits || overtakes || attempt == LockAttempt::kBehind) {
+    Reply reply{.outcome = attempt == LockAttempt::kOnly ? Outcome::kNotSet : Outcome::kWaits,
+                .revision = found->revision,
+                .version = found->version};
+    if (fits && overtakes) reply.body = kPermitIsFree;
+    if (!fits && attempt == LockAttempt::kOnly && knows_limits) reply.body = names_of(holders);
+    return reply;
   }
   if (holders.size() == kHoldersMax)
     return Reply{.outcome = Outcome::kUnfit,
@@ -199,9 +252,10 @@ Result<Reply> apply_lock(const CommandView& command, Change& change) {
   holders.push_back({.owner = std::string(view_of(wanted.owner())),
                      .about = std::string(view_of(wanted.about())),
                      .token = token,
-                     .shared = wanted.shared(),
-                     .deadline = log_deadline_of(wanted.ttl_ms(), change)});
-  Reply reply = granted(holders.back(), change);
+                     .shared = shares,
+                     .deadline = log_deadline_of(wanted.ttl_ms(), change),
+                     .limit = limit});
+  Reply reply = granted(holders.back(), holders.size(), change);
   write(change, change.position(), *found, token, holders);
   return reply;
 }
@@ -227,7 +281,7 @@ Result<Reply> apply_lock_renew(const CommandView& command, Change& change) {
                  .revision = found->revision,
                  .version = found->version};
   own->deadline = log_deadline_of((*body)->ttl_ms(), change);
-  Reply reply = granted(*own, change);
+  Reply reply = granted(*own, holders.size(), change);
   write(change, change.position(), *found, found->revision, holders);
   return reply;
 }
@@ -274,7 +328,8 @@ Result<Answer> read_lock(StateMachine& state, const Query& query) {
   }
   // Only the log's time ends a hold. A renewal with an earlier time than the read may be on its way.
   std::erase_if(holders, [&](const Holder& each) { return state.log_time() > each.deadline; });
-  answer.body = write_holders(holders, query.now, query.waiting);
+  const auto queue = Body<locks::Held>::read(query.body);  // from LockQueues
+  answer.body = write_holders(holders, query.now, queue ? &**queue : nullptr);
   return answer;
 }
 

@@ -5,7 +5,8 @@
 //      keeps it, so the next token is one higher, unless that lies below the partition's floor;
 //   X2 a free lock's tombstone is purged after a day. Unknown locks start above all purged tokens;
 //   X3 a hold is measured in log time, so it may end later than agreed, but never earlier;
-//   X4 a waiting request is checked again against the applied state whenever the lock may be free.
+//   X4 a waiting request is checked again against the applied state whenever the lock may be free;
+//   X5 shared holders have one limit, or none, and are never more than that. A *permit* is the hold of a lock with a limit.
 #pragma once
 
 #include <cstddef>
@@ -29,15 +30,24 @@ enum class LockAttempt : uint8_t {
 
 // Whether it is the position of a lock.
 bool is_lock(std::string_view position);
-// The wait in the body of a `lock`, before the partition validates it; 0: no wait.
-uint64_t lock_wait_ms(std::string_view body);
-bool is_attempt(std::string_view body);
-// The body of an attempt, made from that of the request.
-std::string lock_attempt(std::string_view body, LockAttempt attempt);
-std::string lock_owner(std::string_view body);
-bool is_shared(std::string_view body);
-// Whether the reply of a `lock-show` names that holder.
-bool is_held_by(std::string_view shown, std::string_view owner);
+// The body of a `lock`, before the partition validates it. The fields of a malformed one are empty.
+struct LockWanted {
+  std::string owner, about;
+  uint64_t wait_ms = 0;  // 0: no wait
+  bool shared = false;   // also with a limit
+  uint32_t limit = 0;
+  bool is_attempt = false;
+};
+LockWanted lock_wanted(std::string_view body);
+// The body of an attempt, made from that of the request. Several attempts for permits may be under way, so each names the
+// owner of the one before it. It fails with that one, and the permits go in the order of the queue.
+std::string lock_attempt(std::string_view body, LockAttempt attempt, std::string_view behind = {});
+// The body of a reply kWaits: a permit is free, but the attempt before this one has failed.
+inline constexpr std::string_view kPermitIsFree = "free";
+// The free permits, by the reply that has granted one.
+uint32_t room_after(std::string_view granted);
+// By the reply of a `lock-show`: the owner holds the lock already, or the holders have another limit.
+bool needs_no_turn(std::string_view shown, const LockWanted& wanted);
 // The owner that an `unlock` names; empty: none.
 std::string unlocking_owner(std::string_view body);
 

@@ -72,7 +72,6 @@ struct Query {
   Timestamp at = kLatest;           // reads at that timestamp
   LogTime now;                      // the leader's, when it reads
   std::string body;                 // only the kind's own code reads it
-  uint32_t waiting = 0;             // kLockShow: requests that wait for it
   Timestamp age;                    // of the transaction that reads; 0: there is none
   bool shows_versions = false;      // to a client (node/ordering/unique_versions.h)
   bool inspects = false;            // it leaves the order of eviction alone

@@ -114,7 +114,9 @@ class Driver {
   Answer take_lock(const Words& w) {
     auto lock = std::make_unique<Lock>(
         host_, client_, w[1],
-        LockOptions{.ttl = Duration::millis(number(w[2])), .wait = Duration::millis(number(w[3]))},
+        LockOptions{.ttl = Duration::millis(number(w[2])),
+                    .wait = Duration::millis(number(w[3])),
+                    .limit = w.size() > 4 ? static_cast<uint32_t>(number(w[4])) : 0},
         [](const std::string&) {});
     ASSIGN_OR_RETURN(const bool is_taken,
                      await<Result<bool>>(s_, [&](auto done) { lock->take(std::move(done)); }));

@@ -30,8 +30,9 @@ const commands = {
     return lease.id;
   },
   revoke: async (lease) => ((await db.revoke(lease)) ? 'revoked' : 'none'),
-  async lock(name, ttlMs, waitMs) {
-    locks.set(name, await db.lock(name, { ttlMs: Number(ttlMs), waitMs: Number(waitMs) }));
+  async lock(name, ttlMs, waitMs, limit) {
+    const options = { ttlMs: Number(ttlMs), waitMs: Number(waitMs), limit: limit && Number(limit) };
+    locks.set(name, await db.lock(name, options));
     return locks.get(name).token;
   },
   unlock: (name) => locks.get(name).release(),

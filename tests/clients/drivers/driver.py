@@ -75,8 +75,8 @@ class Driver:
     async def revoke(self, lease):
         return "revoked" if await result(self.db.revoke(lease)) else "none"
 
-    async def lock(self, name, ttl_ms, wait_ms):
-        lock = self.db.lock(name, ttl=int(ttl_ms) / 1000, wait=int(wait_ms) / 1000)
+    async def lock(self, name, ttl_ms, wait_ms, limit=None):
+        lock = self.db.lock(name, ttl=int(ttl_ms) / 1000, wait=int(wait_ms) / 1000, limit=limit and int(limit))
         await result(lock.acquire())
         self.holds[name] = lock
         return lock.token

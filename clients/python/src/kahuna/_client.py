@@ -257,6 +257,7 @@ class Client:
         ttl: float = 10,
         wait: float | None = None,
         shared: bool = False,
+        limit: int | None = None,
         about: str | None = None,
         on_lost: Callable[[LockLost], object] | None = None,
     ) -> Lock:
@@ -266,15 +267,23 @@ class Client:
             ttl: seconds for which the lock outlives a holder that has died.
             wait: seconds to wait for other holders; None sets no limit, and 0 tries once.
             shared: hold it together with other shared holders.
+            limit: a semaphore: share it among so many holders at most. All give the same limit.
             about: describes this holder to others. The default is the host and the process id.
             on_lost: called once if the hold ends early, usually from the renewing thread or task.
         """
         return Lock(
-            self._dispatcher, name, ttl=ttl, wait=wait, shared=shared, about=about, on_lost=on_lost
+            self._dispatcher,
+            name,
+            ttl=ttl,
+            wait=wait,
+            shared=shared,
+            limit=limit,
+            about=about,
+            on_lost=on_lost,
         )
 
     async def lock_info(self, name: str) -> LockInfo:
-        """Returns the lock's holders and the number of its waiters."""
+        """Returns the lock's holders and waiters."""
         return (await show_lock(self._dispatcher.call, name))[0]
 
     def locks(self, prefix: str = "") -> Pages[LockInfo]:

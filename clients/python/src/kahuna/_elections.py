@@ -37,7 +37,7 @@ class Election:
 
     async def leader(self) -> Holder | None:
         """Returns None if nobody leads."""
-        info, _ = await show_lock(self._dispatcher.call, self.name)
+        info, _ = await show_lock(self._dispatcher.call, self.name, names_waiters=False)
         return info.holders[0] if info.holders else None
 
     def observe(self, *, interval: float = 0.2) -> Pages[Holder | None]:

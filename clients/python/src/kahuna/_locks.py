@@ -18,6 +18,7 @@ from ._values import check_flags, seconds, to_bytes, to_text, ttl_ms
 PREFIX = b"__kahuna:~lock:"
 WAIT_S_MAX = 30.0  # of one request; the next request keeps its place in the queue
 ABOUT_BYTES_MAX = 256
+HOLDERS_MAX = 1000
 
 
 class Lock(Hold[LockLost]):
@@ -38,8 +39,11 @@ class Lock(Hold[LockLost]):
         shared: bool,
         about: str | None,
         on_lost: Callable[[LockLost], object] | None,
+        limit: int | None = None,
     ) -> None:
         check_flags(shared=shared)
+        if limit is not None and (type(limit) is not int or not 1 <= limit <= HOLDERS_MAX):
+            raise InvalidRequest(f"limit is {limit!r}; pass 1 to {HOLDERS_MAX} holders")
         if not isinstance(about, (str, type(None))):
             raise InvalidRequest(f"about is {about!r}; pass a text that describes the holder")
         ttl = seconds("ttl", ttl, least=0.1, most=86400)
@@ -47,7 +51,8 @@ class Lock(Hold[LockLost]):
         self.name, self.token, self.ephemeral = name, -1, dispatcher.ephemeral
         self._wait = math.inf if wait is None else seconds("wait", wait, least=0)
         self._key = PREFIX + to_bytes(name)
-        self._acquire = _schema.Acquire(ttl_ms=ttl_ms(ttl), shared=shared)
+        self._acquire = _schema.Acquire(ttl_ms=ttl_ms(ttl), shared=shared and not limit)
+        self._acquire.limit, self._holders = limit or 0, ""
         self._acquire.about = to_bytes(self._runtime.process_name() if about is None else about)
         if len(self._acquire.about) > ABOUT_BYTES_MAX:
             raise InvalidRequest(f"a holder's description has at most {ABOUT_BYTES_MAX} bytes")
@@ -58,7 +63,8 @@ class Lock(Hold[LockLost]):
         deadline = self._runtime.now() + self._wait
         while not await self._take(max(0, min(deadline - self._runtime.now(), WAIT_S_MAX))):
             if self._runtime.now() >= deadline:
-                raise LockBusy(f"{self._title} was not free within {self._wait} s")
+                holders = self._holders and f"; it is {self._holders}"
+                raise LockBusy(f"{self._title} was not free within {self._wait} s{holders}")
 
     async def _give_up(self) -> None:
         async def withdraw() -> None:
@@ -81,7 +87,7 @@ class Lock(Hold[LockLost]):
         )
         response = await self._dispatcher.call(self._unanswered, waits=wait, is_urgent=wait > 0)
         if response.outcome != Outcome.DONE:
-            self._unanswered = None
+            self._unanswered, self._holders = None, response.body.decode(errors="replace")
             return False
         self.token, self._unanswered = response.revision, None  # a close must see one of the two
         lasts = min(self._ttl, _schema.Granted.decode(response.body).left_ms / 1000)
@@ -127,6 +133,8 @@ class Holder:
     shared: bool
     ttl: float
     """The seconds that are left unless it renews."""
+    limit: int | None = None
+    """Of a semaphore."""
 
 
 @dataclass(frozen=True)
@@ -135,14 +143,21 @@ class LockInfo:
     holders: tuple[Holder, ...]
     """Empty if the lock is free."""
     waiting: int
+    waiters: tuple[str, ...] = ()
+    """The description of each, the next one first."""
 
 
-async def show_lock(call: Call, name: str) -> tuple[LockInfo, int]:
+async def show_lock(call: Call, name: str, names_waiters: bool = True) -> tuple[LockInfo, int]:
     """Also returns the revision of the lock's record."""
-    response = await call(Request(kind=Kind.LOCK_SHOW, key=PREFIX + to_bytes(name)))
+    body = _schema.LockQuery(names_waiters).encode()
+    response = await call(Request(kind=Kind.LOCK_SHOW, key=PREFIX + to_bytes(name), body=body))
     held = _schema.Held.decode(response.body)
-    holders = (Holder(to_text(h.about), h.token, h.shared, h.left_ms / 1000) for h in held.holders)
-    return LockInfo(name, tuple(holders), held.waiting), response.revision
+    holders = tuple(
+        Holder(to_text(h.about), h.token, h.shared, h.left_ms / 1000, h.limit or None)
+        for h in held.holders
+    )
+    waiters = tuple(to_text(each.about) for each in held.waiters)
+    return LockInfo(name, holders, held.waiting, waiters), response.revision
 
 
 class HeldLocks(Pages[LockInfo]):

@@ -447,6 +447,8 @@ class Acquire(Table):
     about: bytes = b""
     wait_ms: int = 0
     attempt: int = 0
+    limit: int = 0
+    behind: bytes = b""
     LAYOUT = (
         ("owner", 0, "bytes"),
         ("ttl_ms", 1, "Q"),
@@ -454,6 +456,8 @@ class Acquire(Table):
         ("about", 3, "bytes"),
         ("wait_ms", 4, "Q"),
         ("attempt", 5, "B"),
+        ("limit", 6, "I"),
+        ("behind", 7, "bytes"),
     )
 
 
@@ -461,9 +465,11 @@ class Acquire(Table):
 class Granted(Table):
     left_ms: int = 0
     shared: bool = False
+    room: int = 0
     LAYOUT = (
         ("left_ms", 0, "Q"),
         ("shared", 1, "?"),
+        ("room", 2, "I"),
     )
 
 
@@ -478,6 +484,14 @@ class Owner(Table):
 
 
 @dataclass
+class LockQuery(Table):
+    names_waiters: bool = False
+    LAYOUT = (
+        ("names_waiters", 0, "?"),
+    )
+
+
+@dataclass
 class Holder(Table):
     owner: bytes = b""
     about: bytes = b""
@@ -485,6 +499,7 @@ class Holder(Table):
     shared: bool = False
     deadline: int = 0
     left_ms: int = 0
+    limit: int = 0
     LAYOUT = (
         ("owner", 0, "bytes"),
         ("about", 1, "bytes"),
@@ -492,6 +507,17 @@ class Holder(Table):
         ("shared", 3, "?"),
         ("deadline", 4, "Q"),
         ("left_ms", 5, "Q"),
+        ("limit", 6, "I"),
+    )
+
+
+@dataclass
+class Waiter(Table):
+    about: bytes = b""
+    shared: bool = False
+    LAYOUT = (
+        ("about", 0, "bytes"),
+        ("shared", 1, "?"),
     )
 
 
@@ -499,9 +525,11 @@ class Holder(Table):
 class Held(Table):
     holders: tuple[Holder, ...] = ()
     waiting: int = 0
+    waiters: tuple[Waiter, ...] = ()
     LAYOUT = (
         ("holders", 0, [Holder]),
         ("waiting", 1, "I"),
+        ("waiters", 2, [Waiter]),
     )
 
 
@@ -585,6 +613,8 @@ class Sequence(Table):
     next: int = 0
     exhausted: bool = False
     is_unconfirmed: bool = False
+    has_block: bool = False
+    block_next: int = 0
     LAYOUT = (
         ("increment", 0, "q"),
         ("min", 1, "q"),
@@ -594,6 +624,8 @@ class Sequence(Table):
         ("next", 5, "q"),
         ("exhausted", 6, "?"),
         ("is_unconfirmed", 7, "?"),
+        ("has_block", 8, "?"),
+        ("block_next", 9, "q"),
     )
 
 
@@ -607,6 +639,7 @@ class Alter(Table):
     next: int | None = None
     exhausted: bool | None = None
     if_revision: int | None = None
+    if_created_by: int = 0
     LAYOUT = (
         ("increment", 0, "q"),
         ("min", 1, "q"),
@@ -616,6 +649,7 @@ class Alter(Table):
         ("next", 5, "q"),
         ("exhausted", 6, "?"),
         ("if_revision", 7, "q"),
+        ("if_created_by", 8, "Q"),
     )
 
 
@@ -624,10 +658,12 @@ class Next(Table):
     count: int = 0
     idempotency: bytes = b""
     as_many: bool = False
+    unless_gapless: bool = False
     LAYOUT = (
         ("count", 0, "Q"),
         ("idempotency", 1, "bytes"),
         ("as_many", 2, "?"),
+        ("unless_gapless", 3, "?"),
     )
 
 

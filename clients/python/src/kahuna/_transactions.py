@@ -223,7 +223,7 @@ class Transaction:
         return self._check(name, token)
 
     async def _check(self, name: str, token: int) -> None:
-        info, revision = await show_lock(self._call, name)
+        info, revision = await show_lock(self._call, name, names_waiters=False)
         if all(holder.token != token for holder in info.holders):
             raise LockLost(f"the lock {name!r} is not held with the token {token}")
         position = position_of(PREFIX + to_bytes(name))
@@ -427,6 +427,8 @@ class Transaction:
         request = Request(kind=Kind.TXN_READ, key=key, body=body, limit=int(checks_only))
         request.value = b"" if checks_only else self._queue_for(key)
         response = await self._call_queued(request)
+        if response.age:  # a node of 0.5.0 sends none
+            self._claims.set_age(response.age)
         if response.body and not (checked := _schema.Checked.decode(response.body)).holds:
             raise self._overtaken(checked.conflict)
         return response

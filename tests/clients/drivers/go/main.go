@@ -127,7 +127,12 @@ func (d *driver) holds(ctx context.Context, w []string) (any, error) {
 			defer cancel()
 			take = d.db.Lock
 		}
-		lock, err := take(ctx, w[1], kahuna.LockTTL(millis(w[2])))
+		options := []kahuna.LockOption{kahuna.LockTTL(millis(w[2]))}
+		if len(w) > 4 {
+			limit, _ := strconv.Atoi(w[4])
+			options = append(options, kahuna.Limit(limit))
+		}
+		lock, err := take(ctx, w[1], options...)
 		if err != nil {
 			return nil, err
 		}
