@@ -86,8 +86,8 @@ void show_sequence(Client& client, std::string_view name,
                                  .max = of.max(),
                                  .cycle = of.cycle(),
                                  .gapless = of.gapless(),
-                                 .next = of.next(),
-                                 .exhausted = of.exhausted()});
+                                 .next = of.has_block() ? of.block_next() : of.next(),
+                                 .exhausted = of.exhausted() && !of.has_block()});
              });
 }
 

@@ -38,7 +38,7 @@ struct SequenceInfo {
   std::string name;
   int64_t increment = 1, min = 1, max = 1;
   bool cycle = false, gapless = false;
-  int64_t next = 1;        // no number from here on was reserved
+  int64_t next = 1;        // no number from here on was given out
   bool exhausted = false;  // there is none left
 };
 void show_sequence(Client& client, std::string_view name,

@@ -77,7 +77,8 @@ class Workspace final : public Commands {
       kPut,
       kReplace,  // the expiry stays
       kExtend,   // only the expiry changes
-      kDelete
+      kDelete,
+      kTake  // of a sequence's record; the value is a count. Only a Store makes it
     };
     What what = What::kPut;
     bool ephemeral = false;

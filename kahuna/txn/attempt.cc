@@ -131,6 +131,9 @@ void Attempt::extend(std::string_view key, std::optional<Duration> ttl) {
 void Attempt::patch(std::string_view page, std::string patch) {
   state_->writes.add(page, {.value = std::move(patch), .keeps = Keeps::kEnds});
 }
+void Attempt::take_numbers(std::string_view key, uint64_t count) {
+  state_->writes.add_taken(key, count);
+}
 void Attempt::set_events(std::string_view key, std::string events) {
   state_->writes.set_events(key, std::move(events));
 }

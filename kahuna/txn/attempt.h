@@ -176,6 +176,9 @@ class Attempt {
   void extend(std::string_view key, std::optional<Duration> ttl);
   // Changes a page of a collection (partition/state/pages.h).
   void patch(std::string_view page, std::string patch);
+  // The commit takes so many more numbers of a sequence, whose record look() has read (SQ4 of
+  // partition/format/sequence.h). `key` is that of the record.
+  void take_numbers(std::string_view key, uint64_t count);
   // Sets the `events` (schemas/keys.fbs) of a key that it has written.
   void set_events(std::string_view key, std::string events);
 

@@ -60,6 +60,15 @@ void AttemptWrites::add_keeping_expiry(std::string_view key, std::string_view va
             .attachment = own.attachment});
 }
 
+void AttemptWrites::add_taken(std::string_view key, uint64_t count) {
+  if (const auto before = last_.find(key);
+      before != last_.end() && before->second.keeps == Keeps::kTaken) {
+    count += std::stoull(before->second.value.value_or("0"));
+    before->second.unit = unit_;
+  }
+  add(key, {.value = std::to_string(count), .keeps = Keeps::kTaken});
+}
+
 void AttemptWrites::set_events(std::string_view key, std::string events) {
   const auto found = last_.find(key);
   CHECK(found != last_.end());

@@ -17,7 +17,16 @@ namespace kahuna::txn {
 class AttemptWrites {
  public:
   // The numbers of partition::Keeps.
-  enum class Keeps : uint8_t { kNothing, kExpiry, kValue, kEnds, kDeadline, kLease, kNewLease };
+  enum class Keeps : uint8_t {
+    kNothing,
+    kExpiry,
+    kValue,
+    kEnds,
+    kDeadline,
+    kLease,
+    kNewLease,
+    kTaken
+  };
   struct Write {
     std::optional<std::string> value;  // none: deleted
     std::optional<Duration> ttl;
@@ -43,6 +52,8 @@ class AttemptWrites {
   void add(std::string_view key, Write write);
   // The key ends as it would have without this write, by its time to live and by its lease.
   void add_keeping_expiry(std::string_view key, std::string_view value);
+  // All numbers of one sequence are one write, despite keep().
+  void add_taken(std::string_view key, uint64_t count);
   // The key must have been written.
   void set_events(std::string_view key, std::string events);
   void keep() { ++unit_; }

@@ -236,8 +236,8 @@ The seed draws each choice that is not pinned:
   --faults on|off|LIST                kinds of faults that may happen; a wrong name lists them
   --engine rocks|memory               the store of each node
   --workload LIST                     register, set, get, delete, exists, scan, cas, counters,
-                                      backups, contention, ephemerals, expiry, greedy, leases, listings,
-                                      locks, models, records, sequences, snapshots, usage, watches;
+                                      backups, contention, ephemerals, expiry, greedy, invoices, leases,
+                                      listings, locks, models, records, sequences, snapshots, usage, watches;
                                       frontends: etcd, grpc, redis, rest;
                                       transactions: append, append-si, bank, counter, in-memory, inserts, order, scripts, skew, turns
   --spec KEY=VALUE,...                any other choice; --show-spec prints them all

@@ -27,6 +27,7 @@ std::span<const Family* const> families() {
     each.push_back(greedy_family());
     each.push_back(records::family());
     each.push_back(contention::family());
+    each.push_back(invoices_family());
     return each;
   }();
   return all;

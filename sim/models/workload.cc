@@ -29,6 +29,7 @@ constexpr std::array kModelSubjects{ModelSubject{"keys", test_keys},
                                     ModelSubject{"import", test_import},
                                     ModelSubject{"transaction locks", test_transaction_locks},
                                     ModelSubject{"due keys", test_due_keys},
+                                    ModelSubject{"sequences", test_sequences},
                                     ModelSubject{"old events", test_old_events}};
 
 constexpr Duration kModelPause = Duration::seconds(2);       // between tests, for each client host

@@ -3,6 +3,7 @@
 
 #include "kahuna/client/scripts.h"
 #include "kahuna/client/sequences.h"
+#include "runtime/levels.h"
 #include "sim/frontends/http/v1_client.h"
 #include "sim/records/protocol.h"
 
@@ -179,15 +180,18 @@ Result<> compat_sequence(Actor& actor, Call& call) {
   return {};
 }
 
-// A script that runs again takes another number, so only a sequence with gaps suits it.
+// A script that runs again takes another number, unless the sequence is gapless.
 bool is_script_sequence_step(const ServiceStep& service) {
   const auto& step = std::get<SequenceStep>(service);
-  return step.verb == SequenceVerb::kNext && step.may_skip && step.count == 1 &&
-         step.idempotency_key == 0;
+  return step.verb == SequenceVerb::kNext && (step.may_skip || step.is_gapless) &&
+         step.count == 1 && step.idempotency_key == 0;
 }
 
 Result<> script_sequence(Actor& actor, Call& call) {
   auto& step = std::get<SequenceStep>(*call.service);
+  // Below that level a gapless sequence is no exception.
+  if (!step.may_skip && actor.workload().may_lack(kTakenNumbersLevel))
+    return native_sequence(actor, call);
   const std::string text =
       fmt::format("let number = next '{}'\nreturn number", actor.round.service_name());
   ASSIGN_OR_RETURN(
@@ -195,7 +199,9 @@ Result<> script_sequence(Actor& actor, Call& call) {
         client::run_script(actor.issuer.host(), actor.durable, {.text = text}, std::move(done));
       }));
   if (!outcome.ok() && outcome.can_succeed) return fail(ErrorCode::kUnavailable, outcome.reason);
-  step.answer = outcome.ok() ? SequenceAnswer::kDone : SequenceAnswer::kAbsent;
+  step.answer = outcome.ok()                                         ? SequenceAnswer::kDone
+                : outcome.reason.starts_with("There is no sequence") ? SequenceAnswer::kAbsent
+                                                                     : SequenceAnswer::kUnfit;
   if (outcome.ok())
     step.first = step.last = std::atoll(outcome.items.at(0).value.value_or("").c_str());
   return {};

@@ -44,7 +44,7 @@ constexpr std::array kDirectedFocuses{
         .faults = "repartition repartition repartition crash crash move-leader reset reset"},
     DirectedFocus{"shared-keys", 3, "records contention", kTransactionSteps, "piece+no_version",
                   "rate=10"},
-    DirectedFocus{"locks", 2, "locks locks sequences ephemerals",
+    DirectedFocus{"locks", 2, "locks locks sequences invoices ephemerals",
                   "lock+waiter+sequence+ephemeral+hand_over", "ephemeral", "rate=150|300"},
     DirectedFocus{"deadlines", 2, "leases expiry watches",
                   "lease+expir+detached+log_time+watch+events", "lease_+event_batch"},
@@ -79,8 +79,9 @@ constexpr std::array kDirectedFocuses{
                   "expiry=0|0|60"},
     DirectedFocus{.name = "upgrades",
                   .percent = 2,
-                  .workloads = "bank append scripts locks leases watches counters models redis "
-                               "etcd records contention usage",
+                  .workloads =
+                      "bank append scripts invoices locks leases watches counters models redis "
+                      "etcd records contention usage",
                   .steps = "level+hand",
                   .choices = "older-programs=1|2 upgrade-after=2s|5s time=4s rate=40"},
     DirectedFocus{

@@ -9,6 +9,7 @@ const Family* backups_family();
 const Family* usage_family();
 const Family* counters_family();
 const Family* greedy_family();
+const Family* invoices_family();
 const Family* listings_family();
 const Family* locks_family();
 const Family* snapshots_family();

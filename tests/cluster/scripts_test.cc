@@ -156,6 +156,20 @@ TEST_F(SharedScripts, TakeNumbersOfSequences) {
   EXPECT_EQ(outcome_text("next orders"), "9");
 }
 
+TEST_F(SharedScripts, CommitOrAbortTheNumbersOfAGaplessSequence) {
+  const auto created = wait<Result<bool>>([&](auto done) {
+    client::create_sequence(*client_, "bills", {.max = 4, .gapless = true}, std::move(done));
+  });
+  ASSERT_TRUE(created && *created);
+  EXPECT_EQ(outcome_text("let n = next bills throw to_string(n)"), "1 at line 1");
+  EXPECT_EQ(outcome_text("let a = next bills let b = next bills eset bill b return [a, b]"),
+            "1\n2");
+  EXPECT_TRUE(outcome_text("begin next bills rollback end").starts_with("Transaction aborted"));
+  EXPECT_EQ(outcome_text("next bills"), "3");
+  EXPECT_NE(outcome_text("let a = next bills let b = next bills return b"), "5");
+  EXPECT_EQ(outcome_text("let n = next ('bi' + 'lls') return n"), "4");
+}
+
 TEST_F(SharedScripts, WriteOnlyWithTheTokenOfTheLock) {
   const auto lock = [&](std::string holder) {
     return wait<Result<client::Grant>>([&](auto done) {

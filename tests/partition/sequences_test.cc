@@ -44,6 +44,22 @@ TEST(Sequence, GivesTheRemainingValuesToALeader) {
   EXPECT_FALSE(take(state, 1000, true).has_value());
 }
 
+TEST(Sequence, ACommitTakesItsNumbersLikeSingleRequests) {
+  for (const bool cycles : {false, true})
+    for (const int64_t increment : {1, -2}) {
+      const SequenceState start{.increment = increment, .max = 7, .cycle = cycles, .next = 4};
+      SequenceState stepped = start;
+      for (uint64_t count = 0; count < 30; ++count, take(stepped, 1, false))
+        EXPECT_EQ(after_taking(write_sequence(start), count), write_sequence(stepped)) << count;
+    }
+}
+
+TEST(Sequence, ACommitTakesNoNumberOfARestoredSequence) {
+  const std::string record = write_sequence({.is_unconfirmed = true});
+  EXPECT_EQ(after_taking(record, 3), record);
+  EXPECT_FALSE(next_number(std::string(kSequencePrefix) + "ids", record));
+}
+
 class SequenceTest : public testing::Test {
  protected:
   Reply ask(uint8_t kind, std::string body, uint64_t now = 0) {

@@ -8,6 +8,7 @@
 #include "kahuna/node/clock/oracle.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/lock.h"
+#include "kahuna/partition/format/sequence.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
 
@@ -62,8 +63,17 @@ Result<> commit_intent(Replica& replica, const std::string& position,
     record.created = found->created;
     record.value = found->value;
   }
+  std::string sequence;
   for (const partition::LaterWrite& write : writes) {
     if (record.tombstone && (write.deletes || write.keeps == Keeps::kValue)) continue;
+    if (write.keeps == Keeps::kTaken) {
+      if (!found) continue;
+      record.version = commit;
+      record.revision = record.revision.next();
+      record.value = sequence =
+          partition::after_taking(found->value, partition::count_taken(write.value));
+      continue;
+    }
     const bool keeps_mark = !record.tombstone && replica.state.level() >= kCreatorMarkLevel;
     const bool is_marked =
         keeps_mark ? record.fields.type == partition::kFlushableType : intent.flushable;

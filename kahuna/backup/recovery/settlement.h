@@ -6,7 +6,7 @@
 //        *behind* if it lacks one, holds a dropped intent, or lies only on nodes that stopped early.
 //        A commit after such a range's end counts as partial too, unless its trace shows it whole;
 //   STL4 all keys and leases go back to the *cut*, just before the first partial transaction. So
-//        no later write builds on that one. No transaction writes the other records, which stay;
+//        no later write builds on that one. The other records stay, so no token or number repeats;
 //   STL5 the cut lies within a reach of the last write. Earlier partial transactions are named.
 #pragma once
 

@@ -117,9 +117,14 @@ SequenceReply show_sequence(Cluster& cluster, Suspend s, const std::string& give
   if (!is_name(name)) return {.type = SequenceType::kInvalidInput};
   const node::Response response = cluster.call(s, request_of(partition::kSequenceGet, name));
   if (!response.ok()) return {.type = type_of_sequence(response.error)};
-  const auto state = partition::read_sequence(response.value);
+  auto state = partition::read_sequence(response.value);
   if (response.answer != Answer::kFound || !state)
     return {.type = SequenceType::kNotFound, .revision = -1};
+  if (const auto record = Body<sequences::Sequence>::read(response.value);
+      record && (*record)->has_block()) {
+    state->next = (*record)->block_next();
+    state->exhausted = false;
+  }
   return shown(name, *state, response);
 }
 

@@ -76,7 +76,8 @@ Shard::Links LoopAssembly::links(Forwarder& peers, const Arrivals& arrivals) {
                 status.admission = service.admission().figures();
               },
           .notes_for_successor = std::bind_front(&LockQueues::places_in, &lock_queues_),
-          .on_note_of_predecessor = std::bind_front(&LockQueues::adopt_places, &lock_queues_)};
+          .on_note_of_predecessor = std::bind_front(&LockQueues::adopt_places, &lock_queues_),
+          .last_commands = std::bind_front(&Blocks::end_blocks_in, &blocks_)};
 }
 
 void LoopAssembly::subscribe() {

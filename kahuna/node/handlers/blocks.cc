@@ -4,11 +4,30 @@
 #include <utility>
 
 #include "kahuna/partition/state/kinds.h"
+#include "runtime/levels.h"
 #include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/sequences_generated.h"
 
 namespace kahuna::node {
 
 namespace {
+
+constexpr partition::CommandKind kSequenceAlter =
+    partition::kind_of(partition::RequestKind::SequenceAlter);
+
+// None: it is an alteration, or malformed.
+std::optional<partition::NextRequest> next_in(const Request& request) {
+  return request.kind() == kSequenceAlter ? std::nullopt
+                                          : partition::read_next(request.command.body);
+}
+
+// Such an alteration must find the revision that its sender has read.
+bool has_condition(const Request& request) {
+  if (request.kind() != kSequenceAlter) return false;
+  const auto alter = Body<sequences::Alter>::read(request.command.body);
+  return alter && (*alter)->if_revision();
+}
 
 // True: so few values remain that a block would take a large part of them.
 bool is_short(const partition::SequenceState& state) {
@@ -23,10 +42,16 @@ bool is_short(const partition::SequenceState& state) {
 
 Blocks::Blocks(Host& host, Service& service)
     : host_(host), service_(service), ids_(host, "blocks") {
-  service.handlers().add(
-      partition::kSequenceNext,
-      {.accepts = [](const Request& request, PartitionId) { return !request.own; },
-       .serve = [this](Call&& call) { next(std::move(call.request), std::move(call.done)); }});
+  const auto is_of_client = [](const Request& request, PartitionId) { return !request.own; };
+  const auto serve = [this](Call&& call) {
+    this->serve(std::move(call.request), std::move(call.done));
+  };
+  const auto show = [this](Call&& call) {
+    this->show(std::move(call.request), std::move(call.done));
+  };
+  service.handlers().add(partition::kSequenceNext, {.accepts = is_of_client, .serve = serve});
+  service.handlers().add(kSequenceAlter, {.accepts = is_of_client, .serve = serve});
+  service.handlers().add(partition::kSequenceGet, {.accepts = is_of_client, .serve = show});
 }
 
 Blocks::Block& Blocks::block_of(const std::string& name) {
@@ -35,12 +60,28 @@ Blocks::Block& Blocks::block_of(const std::string& name) {
   return blocks_[name];
 }
 
-void Blocks::next(Request&& request, Done done) {
-  const auto wanted = partition::read_next(request.command.body);
-  Waiting waiting{std::move(request), wanted ? wanted->count : 0, std::move(done)};
-  if (!wanted || !wanted->idempotency.empty() || wanted->count == 0 || wanted->count > kSizeMax)
-    return reserve_for(std::move(waiting));
+void Blocks::show(Request&& request, Done done) {
+  request.own = request.forwarded = true;
+  std::string name = request.command.key;
+  service_.ask(
+      std::move(request), lifetime_.guard([this, name = std::move(name),
+                                           done = std::move(done)](Response&& record) mutable {
+        const auto block = blocks_.find(name);
+        const auto state = partition::read_sequence(record.value);
+        if (state && block != blocks_.end() && block->second.left > 0 &&
+            block->second.revision == record.revision && block->second.version >= record.version)
+          record.value = partition::write_sequence(*state, block->second.next);
+        done(std::move(record));
+      }));
+}
+
+void Blocks::serve(Request&& request, Done done) {
+  const auto wanted = next_in(request);
+  const bool fits_a_block = wanted && wanted->idempotency.empty() && wanted->count <= kSizeMax;
+  Waiting waiting{std::move(request), fits_a_block ? wanted->count : 0, std::move(done)};
   const std::string& name = waiting.request.command.key;
+  if ((waiting.count == 0 && !blocks_.contains(name)) || has_condition(waiting.request))
+    return reserve_for(std::move(waiting));
   Request record;
   record.command.kind = partition::kSequenceGet;
   record.command.key = name;
@@ -57,9 +98,12 @@ void Blocks::confirmed(Waiting&& waiting, const Response& record) {
   // created.
   if (record.answer != Answer::kFound) return reserve_for(std::move(waiting));
   const auto state = partition::read_sequence(record.value);
-  if (!state || state->gapless || state->is_unconfirmed || is_short(*state))
-    return reserve_for(std::move(waiting));
+  if (!state || state->gapless || state->is_unconfirmed || is_short(*state)) waiting.count = 0;
+  if (const auto wanted = next_in(waiting.request);
+      wanted && wanted->unless_gapless && state && state->gapless)
+    return waiting.done({.answer = Answer::kNotSet, .body = std::string(partition::kGaplessBody)});
   const std::string name = waiting.request.command.key;
+  if (waiting.count == 0 && !blocks_.contains(name)) return reserve_for(std::move(waiting));
   Block& block = block_of(name);
   const bool changed = record.version > block.version || record.revision > block.revision;
   if (changed) {
@@ -67,12 +111,60 @@ void Blocks::confirmed(Waiting&& waiting, const Response& record) {
     block.left = 0;
     block.reserved = Time();  // it was not used up
   }
+  if (block.left == 0 && state) block.increment = state->increment;
+  dispatch(name, block, std::move(waiting));
+}
+
+void Blocks::dispatch(const std::string& name, Block& block, Waiting&& waiting) {
   // Earlier requests are served first.
-  if (block.waiting.empty() && give(block, waiting)) return;
+  if (block.reserving) return block.waiting.push_back(std::move(waiting));
+  if (waiting.count > 0 && give(block, waiting)) return;
+  hand_back(name, block);
+  if (waiting.count == 0 || is_changing(name)) return reserve_for(std::move(waiting));
   const uint64_t count = waiting.count;
-  block.increment = state->increment;
   block.waiting.push_back(std::move(waiting));
-  if (!block.reserving) reserve(name, block, count);
+  reserve(name, block, count);
+}
+
+std::optional<partition::Command> Blocks::end_block(const std::string& name, Block& block) {
+  if (std::exchange(block.left, 0) == 0 || service_.view().level() < kTakenNumbersLevel)
+    return std::nullopt;
+  SOMETIMES(block_of_a_sequence_handed_back);
+  block.reserved = Time();
+  return partition::Command{.kind = kSequenceAlter,
+                            .operation = ids_.next(service_.view().watermark()),
+                            .key = name,
+                            .body = make_body([&](auto& builder) {
+                              return sequences::CreateAlter(builder, {}, {}, {}, {}, {}, block.next,
+                                                            {}, block.revision.value(),
+                                                            block.version.value());
+                            })};
+}
+
+void Blocks::hand_back(const std::string& name, Block& block) {
+  std::optional<partition::Command> command = end_block(name, block);
+  if (!command) return;
+  Request request{.command = *std::move(command)};
+  request.own = true;
+  service_.ask(std::move(request), [](Response&&) {});
+}
+
+bool Blocks::is_changing(const std::string& name) const {
+  if (changing_until_.empty()) return false;
+  const auto found = changing_until_.find(service_.view().partition_of(name));
+  return found != changing_until_.end() && host_.clock->now() < found->second;
+}
+
+std::vector<partition::Command> Blocks::end_blocks_in(PartitionId partition) {
+  constexpr Duration kChangeMax = Duration::seconds(2);
+  const Time now = host_.clock->now();
+  std::erase_if(changing_until_, [now](const auto& each) { return each.second <= now; });
+  changing_until_[partition] = now + kChangeMax;
+  std::vector<partition::Command> commands;
+  for (auto& [name, block] : blocks_)
+    if (block.left > 0 && service_.view().partition_of(name) == partition)
+      if (auto command = end_block(name, block)) commands.push_back(*std::move(command));
+  return commands;
 }
 
 bool Blocks::give(Block& block, Waiting& waiting) {
@@ -133,23 +225,11 @@ void Blocks::reserved(const std::string& name, Response&& response) {
   if (values->count > 1)
     block.increment = static_cast<int64_t>((static_cast<__int128>(values->last) - values->first) /
                                            (values->count - 1));
-  while (!waiting.empty()) {
-    // A response may bring the next request, which is served later.
-    Waiting first = std::move(waiting.front());
-    waiting.pop_front();
-    if (give(block, first)) continue;
-    // The sequence is near its end, or the count does not fit: its partition decides.
-    if (values->count < first.count || waiting.empty()) {
-      reserve_for(std::move(first));
-      continue;
-    }
-    waiting.push_front(std::move(first));
-    break;
-  }
-  if (waiting.empty()) return;
-  block.waiting.insert(block.waiting.begin(), std::make_move_iterator(waiting.begin()),
-                       std::make_move_iterator(waiting.end()));
-  if (!block.reserving) reserve(name, block, block.waiting.front().count);
+  // The sequence is near its end, or the count does not fit: its partition decides.
+  if (values->count < waiting.front().count) waiting.front().count = 0;
+  // A response may bring the next request, which may replace other blocks.
+  for (Waiting& each : waiting) dispatch(name, block_of(name), std::move(each));
+  if (is_changing(name)) hand_back(name, block_of(name));
 }
 
 }  // namespace kahuna::node

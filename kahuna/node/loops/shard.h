@@ -51,6 +51,7 @@ class Shard final : public Partitions, public Groups::Hooks {
     // As in GroupHooks.
     std::function<std::vector<HandOverNote>(PartitionId)> notes_for_successor;
     std::function<void(const HandOverNote&)> on_note_of_predecessor;
+    std::function<std::vector<partition::Command>(PartitionId)> last_commands;
   };
   void connect(Links links) { links_ = std::move(links); }
   MainLoop& main_loop() { return home_; }
@@ -152,6 +153,9 @@ class Shard final : public Partitions, public Groups::Hooks {
   }
   void on_note_of_predecessor(const HandOverNote& note) override {
     links_.on_note_of_predecessor(note);
+  }
+  std::vector<partition::Command> last_commands(PartitionId partition) override {
+    return links_.last_commands(partition);
   }
 
  private:

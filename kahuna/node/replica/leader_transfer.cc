@@ -183,6 +183,7 @@ void LeaderTransfer::prepare_hand_over(Group& group) {
     if (auto close = close_window_();
         close && !proposer_.propose(group, *std::move(close), groups_.next_own_token()))
       SOMETIMES(hand_over_leaves_the_window_open);
+  proposer_.propose_last_commands(group);
   if (group.leadership->deadlines->expiry.has_deadlines()) proposer_.stamp(group);
   for (const HandOverNote& note : hooks_.notes_for_successor(group.id))
     if (!proposer_.stamp(group, note)) break;

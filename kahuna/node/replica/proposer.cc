@@ -118,6 +118,12 @@ bool Proposer::stamp(Group& group, const HandOverNote& note) {
   return true;
 }
 
+void Proposer::propose_last_commands(Group& group) {
+  for (partition::Command& command : hooks_.last_commands(group.id))
+    if (has_timestamp(group) && can_stamp(group))
+      (void)propose_now(group, command, groups_.next_own_token());
+}
+
 void Proposer::complete(Group& group, const raft::Entry& entry, const partition::Reply& reply) {
   std::deque<Proposals::Write>& writes = own(group).writes;
   if (writes.empty() || writes.front().at.index > entry.index) return;

@@ -46,6 +46,8 @@ class Proposer {
   bool is_last_in_log(PartitionId id, Token token);
   // Proposes an entry with only the log time, and perhaps a note. False: the log has refused it.
   bool stamp(Group& group, const HandOverNote& note = {});
+  // Those of GroupHooks::last_commands(). A command that the log refuses is dropped.
+  void propose_last_commands(Group& group);
   // --- downtime (partition/format/downtime.h) ---
   void set_clocks(std::vector<WallOffset> clocks);
   // Proposes a report of the members' clocks, if the term owes one and they can measure a gap.

@@ -113,6 +113,7 @@ void SplitMerge::propose_when_saved(Group& group) {
   const auto propose = [this, &group, token = own(group)->token](Result<> logged) {
     if (!is_under_way(group, token)) return;
     if (!logged) return end(group, std::move(logged));
+    proposer_.propose_last_commands(group);
     const auto entry = proposer_.propose_now(group, own(group)->command, token);
     if (!entry) return end(group, fail(entry.error()));
     own(group)->at = *entry;

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "kahuna/partition/format/sequence.h"
 #include "kahuna/partition/state/keyspaces.h"
 #include "kahuna/partition/state/kinds.h"
 #include "runtime/reason.h"
@@ -16,6 +17,14 @@ constexpr uint32_t kScanLimitMax = 1000;
 constexpr size_t kBodyBytesFree = 1024;
 
 }  // namespace
+
+// A runner sends kExists to learn whether the partition of a key serves.
+static bool is_read_of_transaction(const Request& request) {
+  const partition::CommandKind kind = request.kind();
+  return kind == partition::kTxnRead ||
+         (kind == partition::kind_of(partition::RequestKind::Read) && request.at != kLatest) ||
+         (kind == partition::CommandKind::kExists && (request.own || request.forwarded));
+}
 
 Result<> validate(const Request& request) {
   const partition::CommandKind kind = request.kind();
@@ -37,6 +46,9 @@ Result<> validate(const Request& request) {
   if (request.ephemeral && request.at != kLatest)
     return fail(ErrorCode::kInvalid, "ephemeral data has no snapshots: read by revision");
   if (known->names_a_partition) return {};
+  if (partition::is_sequence_key(request.command.key) && is_read_of_transaction(request))
+    return partition::validate_key(partition::properties_of(partition::kSequenceGet),
+                                   request.command.key);
   if (!known->scans) return partition::validate_key(*known, request.command.key);
   if (request.command.key.size() > partition::kKeyBytesMax)
     return fail(ErrorCode::kTooLarge, "the bucket is longer than a key may be");

@@ -1,10 +1,12 @@
 #include "kahuna/node/scripting/script_run.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
 #include "kahuna/node/auth/rights.h"
 #include "kahuna/node/scripting/turn/script_answer.h"
+#include "kahuna/partition/format/sequence.h"
 #include "kahuna/txn/limits.h"
 #include "runtime/probe.h"
 
@@ -76,6 +78,7 @@ Result<ScriptEffects> evaluate_script(Suspend s, const ScriptRunner& runner, con
       if (auto complete = workspace.complete(*ended); !complete)
         return fail(std::move(complete.error()));
       ASSIGN_OR_RETURN(writes, workspace.take_writes());
+      std::ranges::move(store.taken_numbers(), std::back_inserter(writes));
     }
   }
   if (call.settings.only_durable)
@@ -100,6 +103,9 @@ static void put_write(txn::Attempt& attempt, const Write& write) {
     case Write::What::kReplace: attempt.replace(write.key, write.value); break;
     case Write::What::kExtend: attempt.extend(write.key, ttl); break;
     case Write::What::kDelete: attempt.remove(write.key); break;
+    case Write::What::kTake:
+      attempt.take_numbers(write.key, partition::count_taken(write.value));
+      break;
   }
 }
 

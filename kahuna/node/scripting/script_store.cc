@@ -5,6 +5,7 @@
 #include "kahuna/node/auth/rights.h"
 #include "kahuna/partition/format/paged_strings.h"
 #include "kahuna/partition/format/position.h"
+#include "kahuna/partition/format/sequence.h"
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/txn/due_keys.h"
 #include "kahuna/txn/fence.h"
@@ -13,7 +14,6 @@
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
-#include "schemas/sequences_generated.h"
 #include "schemas/tables.h"
 
 namespace kahuna::node {
@@ -92,8 +92,17 @@ ScriptStore::Seen ScriptStore::seen(const txn::Reply& reply) const {
   return seen({.value = reply.value, .revision = reply.revision, .version = reply.version}, ttl);
 }
 
+ScriptStore::Seen ScriptStore::seen(const txn::Attempt::Seen& found) const {
+  if (found.exists) return seen(found.value, found.ttl);
+  return {.revision = found.value.revision.value(), .is_expired = found.is_expired};
+}
+
 void ScriptStore::apply(const script::Workspace::Write& write, Seen& key) const {
   using enum script::Workspace::Write::What;
+  if (write.what == kTake) {
+    key.value = partition::after_taking(key.value, partition::count_taken(write.value));
+    return;
+  }
   if (!key.exists && (write.what == kDelete || write.what == kExtend)) return;
   if (write.what == kDelete) {
     key = {.revision = key.revision + 1};
@@ -109,14 +118,24 @@ void ScriptStore::apply(const script::Workspace::Write& write, Seen& key) const 
 
 Result<ScriptStore::Seen> ScriptStore::read(bool ephemeral, const std::string& key,
                                             const Past& past) {
-  if (world_.shared) return world_.shared->at(key);
+  if (world_.shared) return read_shared(key);
   txn::Attempt* attempt = attempt_for(ephemeral, past);
   if (!attempt) return read_outside(ephemeral, key, past);
   ASSIGN_OR_RETURN(const txn::Attempt::Seen found, attempt->look(s_, key));
   forget_earlier_reads();
-  if (!found.exists)
-    return Seen{.revision = found.value.revision.value(), .is_expired = found.is_expired};
-  return seen(found.value, found.ttl);
+  return seen(found);
+}
+
+Result<ScriptStore::Seen> ScriptStore::read_shared(const std::string& key) {
+  if (const auto known = world_.shared->find(key); known != world_.shared->end())
+    return known->second;
+  // Each such read is a round trip for which all scripts of the commit wait.
+  constexpr size_t kGuessedMax = 16, kUnforeseenMax = 2;
+  if (++computed_keys_ > (world_.guesses ? kGuessedMax : kUnforeseenMax))
+    return fail(ErrorCode::kOverloaded, "the script has too many keys for a batch");
+  if (world_.guesses) return (*world_.shared)[key];
+  ASSIGN_OR_RETURN(const txn::Attempt::Seen found, world_.attempts.persistent->look(s_, key));
+  return (*world_.shared)[key] = seen(found);
 }
 
 Result<ScriptStore::Seen> ScriptStore::read_outside(bool ephemeral, const std::string& key,
@@ -269,21 +288,66 @@ Result<> ScriptStore::check_value(std::string_view key, std::string_view value) 
 
 Result<int64_t> ScriptStore::next(const std::string& sequence) {
   SOMETIMES(script_takes_a_number);
-  txn::Request request{.kind = uint8_t(partition::kSequenceNext),
-                       .writes = true,
-                       .key = std::string(partition::kSequencePrefix) + sequence};
-  if (world_.caller) {  // the script may have slept, and no abort returns the number
+  const std::string key = std::string(partition::kSequencePrefix) + sequence;
+  if (world_.caller) {  // the script may have slept, and no abort returns a number of a block
     world_.caller->prepare(s_);
-    RETURN_IF_ERROR(world_.caller->may(access::Right::kWrite, request.key));
+    RETURN_IF_ERROR(world_.caller->may(access::Right::kWrite, key));
   }
-  request.body = make_body([](auto& builder) { return sequences::CreateNext(builder, 1); });
+  std::optional<int64_t> number;
+  if (world_.gapless && (world_.shared || taken_.contains(key) || world_.gapless->has(key))) {
+    ASSIGN_OR_RETURN(number, next_inside(key));
+  }
+  if (number) return *number;
+  if (!world_.shared) {
+    ASSIGN_OR_RETURN(number, next_outside(key, /*unless_gapless=*/world_.gapless != nullptr));
+    if (!number) {
+      ASSIGN_OR_RETURN(number, next_inside(key));
+    }
+  }
+  if (number) return *number;
+  return fail(ErrorCode::kUnavailable, "the sequence was changed meanwhile; try again");
+}
+
+Result<std::optional<int64_t>> ScriptStore::next_outside(const std::string& key,
+                                                         bool unless_gapless) {
+  txn::Request request{.kind = uint8_t(partition::kSequenceNext), .writes = true, .key = key};
+  request.body = partition::write_next({.count = 1, .unless_gapless = unless_gapless});
   ASSIGN_OR_RETURN(const txn::Reply reply, call(/*ephemeral=*/false, std::move(request)));
+  if (!reply.done && reply.body == partition::kGaplessBody) return std::nullopt;
   if (!reply.done)
-    return fail(ErrorCode::kInvalid,
-                "There is no sequence '" + sequence + "', or it has reached its end");
-  const auto values = Body<sequences::Values>::read(reply.body);
+    return fail(ErrorCode::kInvalid, "There is no sequence '" +
+                                         key.substr(partition::kSequencePrefix.size()) +
+                                         "', or it has reached its end");
+  const auto values = partition::read_values(reply.body);
   if (!values) return malformed_reply();
-  return (*values)->first();
+  return values->first;
+}
+
+Result<std::optional<int64_t>> ScriptStore::next_inside(const std::string& key) {
+  auto taken = taken_.find(key);
+  if (taken == taken_.end()) {
+    ASSIGN_OR_RETURN(Seen found, read(/*ephemeral=*/false, key, {}));
+    const auto state = partition::read_sequence(found.value);
+    world_.gapless->note(key, state && state->gapless);
+    if (!state || !state->gapless) return std::nullopt;
+    taken = taken_.emplace(key, Taken{std::move(found.value)}).first;
+  }
+  SOMETIMES(number_commits_with_its_script);
+  auto& [record, count] = taken->second;
+  ASSIGN_OR_RETURN(const int64_t number,
+                   partition::next_number(key, partition::after_taking(record, count)));
+  ++count;
+  return number;
+}
+
+std::vector<script::Workspace::Write> ScriptStore::taken_numbers() const {
+  std::vector<script::Workspace::Write> writes;
+  writes.reserve(taken_.size());
+  for (const auto& [key, taken] : taken_)
+    writes.push_back({.what = script::Workspace::Write::What::kTake,
+                      .key = key,
+                      .value = std::to_string(taken.count)});
+  return writes;
 }
 
 Result<> ScriptStore::require(const std::string& lock, int64_t token) {

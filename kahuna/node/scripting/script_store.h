@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "kahuna/node/client/router_sender.h"
+#include "kahuna/node/scripting/gapless_sequences.h"
 #include "kahuna/script/workspace.h"
 #include "kahuna/txn/attempt.h"
 #include "runtime/fiber.h"
@@ -33,9 +34,11 @@ class ScriptStore final : public script::Store {
     Timestamp at;             // of all persistent reads; 0: that of the attempt
     Time deadline;
     std::function<Timestamp()> observed;
-    Caller* caller = nullptr;            // null: trusted
-    const SharedKeys* shared = nullptr;  // all that the script may read; null: it runs alone
-    bool delays_others = false;          // then a long script ends with kOverloaded
+    Caller* caller = nullptr;      // null: trusted
+    SharedKeys* shared = nullptr;  // null: it runs alone
+    bool guesses = false;          // a key that `shared` lacks is added as absent, and not read
+    GaplessSequences* gapless = nullptr;  // null: each number is taken outside the attempts
+    bool delays_others = false;           // then a long script ends with kOverloaded
   };
   ScriptStore(Suspend s, World world) : s_(s), world_(std::move(world)) {}
 
@@ -56,13 +59,22 @@ class ScriptStore final : public script::Store {
   void stop_when_large(const script::Workspace* workspace) { limited_ = workspace; }
   bool has_stopped() const { return has_stopped_; }
 
+  // The writes of the numbers that next() has left to the commit.
+  std::vector<script::Workspace::Write> taken_numbers() const;
+
   Seen seen(const txn::Value& value, Duration ttl) const;
+  Seen seen(const txn::Attempt::Seen& found) const;
   // Predicts the state of a key after the write.
   void apply(const script::Workspace::Write& write, Seen& key) const;
 
  private:
   // Null: the read lies outside the attempts.
   txn::Attempt* attempt_for(bool ephemeral, const Past& past) const;
+  Result<Seen> read_shared(const std::string& key);
+  // None: the sequence is gapless, so the commit must take the number.
+  Result<std::optional<int64_t>> next_outside(const std::string& key, bool unless_gapless);
+  // None: the sequence is missing, or has blocks.
+  Result<std::optional<int64_t>> next_inside(const std::string& key);
   Result<Seen> read_outside(bool ephemeral, const std::string& key, const Past& past);
   Result<std::vector<Listed>> prefix_inside(txn::Attempt& attempt, const std::string& prefix,
                                             bool only_keys, size_t bytes);
@@ -77,6 +89,12 @@ class ScriptStore final : public script::Store {
   const World world_;
   Pacer pacer_{s_};
   int pauses_ = 0;
+  size_t computed_keys_ = 0;  // that it has added to World::shared
+  struct Taken {
+    std::string record;  // as it was read
+    uint64_t count = 0;
+  };
+  std::map<std::string, Taken> taken_;  // by the key of the sequence
   const script::Workspace* limited_ = nullptr;
   bool has_stopped_ = false;
 };

@@ -44,7 +44,7 @@ class Scripts::Unit final : public TxnUnit {
     const ScriptAttempts attempts = attempts_for(*attempt, context);
     SharedKeys keys;
     if (is_shared)
-      RETURN_IF_ERROR(read_all(batch, *attempt, context, keys));
+      RETURN_IF_ERROR(read_shared_keys(batch, attempts, context, keys));
     else
       batch.sender().charge = context.durable.charge;
 
@@ -136,11 +136,29 @@ class Scripts::Unit final : public TxnUnit {
     return {.persistent = &attempt, .ephemeral = &ephemeral};
   }
 
-  static Result<> read_all(Batch& batch, txn::Attempt& attempt, Context& context,
+  // SCR8. A trial run shows the computed keys, so that they need one round trip for all scripts.
+  static Result<> read_shared_keys(Batch& batch, ScriptAttempts attempts, const Context& context,
+                                   SharedKeys& keys) {
+    const std::vector<Unit*> units = batch.units<Unit>();
+    SharedKeys wanted;
+    for (const Unit* unit : units)
+      for (const std::string& key : unit->job_->keys) wanted[key];
+    RETURN_IF_ERROR(read_all(batch, *attempts.persistent, context, wanted));
+    keys = wanted;
+    const auto computes_keys = [](const Unit* unit) { return unit->job_->program->computes_keys; };
+    if (std::ranges::none_of(units, computes_keys)) return {};
+    SOMETIMES(numbered_scripts_share_a_commit);
+    for (const Unit* unit : units)
+      (void)unit->run(batch, attempts, context, &wanted, /*guesses=*/true);
+    std::erase_if(wanted, [&](const auto& each) { return keys.contains(each.first); });
+    RETURN_IF_ERROR(read_all(batch, *attempts.persistent, context, wanted));
+    keys.merge(wanted);
+    return {};
+  }
+
+  static Result<> read_all(Batch& batch, txn::Attempt& attempt, const Context& context,
                            SharedKeys& keys) {
     constexpr size_t kReadsAtOnce = 64, kBytesMax = size_t{4} << 20;
-    for (const Unit* unit : batch.units<Unit>())
-      for (const std::string& key : unit->job_->keys) keys[key];
     const ScriptStore store(batch.s, store_of(context.runner, context.call, {}));
     size_t size = 0;
     for (auto next = keys.begin(); next != keys.end();) {
@@ -150,33 +168,45 @@ class Scripts::Unit final : public TxnUnit {
       ASSIGN_OR_RETURN(const auto found, attempt.look_all(batch.s, names));
       for (const txn::Attempt::Seen& each : found) {
         size += each.value.value.size();
-        (next++)->second = each.exists
-                               ? store.seen(each.value, each.ttl)
-                               : script::Store::Seen{.revision = each.value.revision.value(),
-                                                     .is_expired = each.is_expired};
+        (next++)->second = store.seen(each);
       }
       if (size > kBytesMax) return kahuna::fail(ErrorCode::kTooLarge, "the batch reads too much");
     }
     return {};
   }
 
-  // Runs the script, and passes its writes to the attempt.
-  Result<> evaluate(Batch& batch, ScriptAttempts attempts, const Context& context,
-                    SharedKeys* keys) {
+  // Runs the script, and applies its writes to `keys`, which may be null.
+  Result<ScriptEffects> run(Batch& batch, ScriptAttempts attempts, const Context& context,
+                            SharedKeys* keys, bool guesses = false) const {
     const Job& job = *job_;
-    const ScriptRunner& runner = context.runner;
     const ScriptCall call{.program = *job.program,
                           .parameters = job.parameters,
                           .settings = job.settings,
                           .anchor = job.anchor,
                           .at = context.call.at,
-                          .caller = job.request.caller.get(),
+                          .caller = guesses ? nullptr : job.request.caller.get(),
                           .may_extend = job.may_extend};
-    ScriptStore::World world = store_of(runner, call, attempts);
+    ScriptStore::World world = store_of(context.runner, call, attempts);
     world.shared = keys;
+    world.guesses = guesses;
+    world.gapless = job.may_commit_numbers() ? &scripts_.gapless_ : nullptr;
     world.delays_others = batch.is_queued();
     ScriptStore store(batch.s, std::move(world));
-    ASSIGN_OR_RETURN(ScriptEffects effects, evaluate_script(batch.s, runner, call, store));
+    ASSIGN_OR_RETURN(ScriptEffects effects, evaluate_script(batch.s, context.runner, call, store));
+    if (!keys) return effects;
+    for (const script::Workspace::Write& write : effects.writes) {
+      if (!keys->contains(write.key))
+        RETURN_IF_ERROR(store.read(/*ephemeral=*/false, write.key, {}));
+      store.apply(write, keys->at(write.key));
+    }
+    return effects;
+  }
+
+  // Runs the script, and passes its writes to the attempt.
+  Result<> evaluate(Batch& batch, ScriptAttempts attempts, const Context& context,
+                    SharedKeys* keys) {
+    const Job& job = *job_;
+    ASSIGN_OR_RETURN(ScriptEffects effects, run(batch, attempts, context, keys));
     if (job.program->may_write) {
       if (!issued_->first && !issued_->second.wait(batch.s, deadline))
         return kahuna::fail(ErrorCode::kTimeout, "the cluster's clock did not answer in time");
@@ -185,10 +215,7 @@ class Scripts::Unit final : public TxnUnit {
     end_.outcome = std::move(effects.outcome);
     // A receipt also stops an earlier run that is still under way.
     is_recorded_ = receipt.client != 0 && (!effects.writes.empty() || job.request.again);
-    if (keys)
-      for (const script::Workspace::Write& write : effects.writes)
-        store.apply(write, keys->at(write.key));
-    put_writes(batch.s, runner, attempts, std::move(effects.writes));
+    put_writes(batch.s, context.runner, attempts, std::move(effects.writes));
     if (keys) attempts.persistent->keep_writes();
     return {};
   }
@@ -209,23 +236,24 @@ class Scripts::Unit final : public TxnUnit {
   bool is_recorded_ = false;
 };
 
-// Its keys can be read before it runs, and it waits for nothing else.
+// Its keys can be read before it runs, or after a trial run (SCR8), and it waits for nothing else.
 bool Scripts::may_share(const Job& job) {
   using enum script::Command::What;
-  const auto is_simple = [](const script::Command& command) {
-    return (command.writes() || command.what == kGet || command.what == kExists) &&
+  const auto is_simple = [&](const script::Command& command) {
+    return (command.writes() || command.what == kGet || command.what == kExists ||
+            (command.what == kNext && job.is_numbered)) &&
            !command.ephemeral && command.at == 0 && command.as_of == 0;
   };
-  return job.program->may_write && !job.settings.locks && job.settings.snapshot_ms == 0 &&
-         !job.program->sleeps && !job.program->computes_keys && job.keys.size() <= kSharedKeysMax &&
-         std::ranges::all_of(job.program->commands, is_simple);
+  return (job.is_numbered || (job.program->may_write && !job.program->computes_keys)) &&
+         !job.settings.locks && job.settings.snapshot_ms == 0 && !job.program->sleeps &&
+         job.keys.size() <= kSharedKeysMax && std::ranges::all_of(job.program->commands, is_simple);
 }
 
 void Scripts::run_as_unit(const Shared& job) {
   Runner& runner = world_.service.runner();
   auto unit = std::make_shared<Unit>(*this, job);
   if (!may_share(*job)) return runner.run_alone(job->anchor, std::move(unit));
-  runner.enqueue(job->durable.size() == 1 ? Runner::Type::kScript : Runner::Type::kSpreadScript,
+  runner.enqueue(job->is_in_one_partition() ? Runner::Type::kScript : Runner::Type::kSpreadScript,
                  job->anchor, std::move(unit));
 }
 

@@ -191,6 +191,7 @@ void Scripts::begin(Request&& request, const std::string& hash, Program program,
   job->deadline = std::min(world_.host.clock->now() + Duration::millis(settings->timeout_ms),
                            job->request.deadline.end());
   job->level = world_.service.view().level();
+  if (job->may_commit_numbers()) locate_sequences(*job);
   job->no_wait = (*body)->no_wait();
   job->is_unit = !is_plain(*job->program);
 
@@ -262,17 +263,34 @@ Result<> Scripts::locate_keys(Job& job) const {
   return {};
 }
 
+void Scripts::locate_sequences(Job& job) const {
+  std::vector<std::string> keys;
+  job.is_numbered = true;
+  for (const script::Command& command : job.program->commands) {
+    if (command.what != What::kNext) continue;
+    const std::string name = script::key_of(command, job.parameters).value_or("");
+    if (job.anchor.empty()) job.anchor = partition::validate_key(name) ? name : "script";  // SCR1
+    keys.push_back(std::string(partition::kSequencePrefix) + name);
+    job.is_numbered &= command.computed_key == 0 && gapless_.has(keys.back());
+  }
+  if (!job.is_numbered) return;
+  job.keys.insert(job.keys.end(), keys.begin(), keys.end());
+  job.written.insert(job.written.end(), keys.begin(), keys.end());
+}
+
 bool Scripts::Job::is_ephemeral() const {
-  return !program->computes_keys && !program->has_prefix && durable.empty() &&
-         ephemeral.size() == 1 && has_one_bucket;
+  return !program->computes_keys && !may_commit_numbers() && !program->has_prefix &&
+         durable.empty() && ephemeral.size() == 1 && has_one_bucket;
 }
 
 bool Scripts::Job::is_in_one_partition() const {
-  return is_ephemeral() ||
-         (!program->computes_keys && durable.size() == 1 && program->may_write && !settings.locks);
+  return is_ephemeral() || (!program->computes_keys && !may_commit_numbers() &&
+                            durable.size() == 1 && program->may_write && !settings.locks);
 }
 
 std::optional<PartitionId> Scripts::sole_partition_of(const Job& job) const {
+  if (job.is_numbered && may_share(job) && !(job.program->computes_keys && job.request.caller))
+    return world_.service.view().partition_of(job.anchor);
   if (job.program->computes_keys) return std::nullopt;
   // Only this loop can check the caller's rights again after the sleep.
   if (job.program->sleeps && job.request.caller) return std::nullopt;

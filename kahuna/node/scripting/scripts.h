@@ -6,11 +6,13 @@
 //   SCR3 if these keys are ephemeral, the whole script runs in one turn of the leader's loop (ephemeral.h). A script
 //        that writes needs one bucket for that, since a split must not move its stored outcome to a persistent anchor;
 //   SCR4 other scripts run in fibers. Long ones yield, so that requests are served between them;
-//   SCR5 a script that computes keys runs where it has entered, since only that loop knows its caller's rights;
+//   SCR5 a script that computes keys runs where it has entered, if only that loop knows its caller's rights;
 //   SCR6 a script in a fiber is a unit of the runner (../transactions/runner/runner.h), unless it is one command. Without
 //        contention the first attempt of a writer in one partition takes one turn;
 //   SCR7 a client cannot know the size of a script's transaction. So a run that grows large stops early, and the client
-//        sends the script again with the time of the largest transaction.
+//        sends the script again with the time of the largest transaction;
+//   SCR8 the number of a gapless sequence is a read and a write of the script's attempt. Such scripts share commits although
+//        they compute keys, since each commit of the sequence waits for the one before it.
 #pragma once
 
 #include <functional>
@@ -85,7 +87,15 @@ class Scripts {
     bool may_extend = false;  // SCR7
     bool no_wait = false;     // a held lock is a conflict at once
 
-    bool may_write() const { return program->may_write || program->may_write_ephemeral; }
+    bool is_numbered = false;  // SCR8: all its sequences are gapless, as far as this loop knows
+
+    // A single `next` is a plain request.
+    bool may_commit_numbers() const {
+      return program->has_next && !program->is_single && level >= kTakenNumbersLevel;
+    }
+    bool may_write() const {
+      return program->may_write || program->may_write_ephemeral || may_commit_numbers();
+    }
     // All its keys lie in one ephemeral store, which also keeps its outcome.
     bool is_ephemeral() const;
     // Its commit validates revisions. A read-only script is ordered by its snapshot instead.
@@ -111,6 +121,7 @@ class Scripts {
   void begin(Request&& request, const std::string& hash, Program program, Done done,
              CountedPtr<Responder> client);
   Result<> locate_keys(Job& job) const;
+  void locate_sequences(Job& job) const;
   // The partition whose leader runs the script; nullopt: any node may.
   std::optional<PartitionId> sole_partition_of(const Job& job) const;
   static bool fits_one_turn(const Job& job);
@@ -129,6 +140,7 @@ class Scripts {
   const uint64_t client_;  // of its own requests' ids
   uint64_t sequence_ = 0;
   size_t running_ = 0;
+  GaplessSequences gapless_;
   script::Memory memory_{kMemoryMax};
   Lifetime lifetime_;
 };

@@ -4,6 +4,7 @@
 
 #include "kahuna/partition/commands/commands.h"
 #include "kahuna/partition/format/hidden_keys.h"
+#include "kahuna/partition/format/sequence.h"
 #include "runtime/probe.h"
 
 namespace kahuna::partition {
@@ -15,6 +16,14 @@ Result<std::optional<Answer>> resolved_key(StateMachine& state, std::string_view
     return std::nullopt;
   Answer answer;
   ASSIGN_OR_RETURN(const std::optional<Record> stored, state.get(key));
+  if (intent.keeps == Keeps::kTaken) {
+    if (!stored) return std::nullopt;
+    answer.record = stored;
+    answer.record->value = after_taking(stored->value, count_taken(intent.value));
+    answer.record->revision = stored->revision.next();
+    answer.version = answer.record->version = intent.commit;
+    return answer;
+  }
   if (!stored) {
     ASSIGN_OR_RETURN(const auto seen, state.seen(position_of(key), kLatest));
     answer.revision = seen.revision;

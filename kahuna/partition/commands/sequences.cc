@@ -1,9 +1,11 @@
 // Sequences (partition/format/sequence.h).
 #include <algorithm>
+#include <charconv>
 
 #include "kahuna/partition/commands/commands.h"
 #include "kahuna/partition/format/sequence.h"
 #include "kahuna/partition/state/change.h"
+#include "runtime/levels.h"
 #include "runtime/probe.h"
 #include "runtime/reason_texts.h"
 #include "schemas/body.h"
@@ -101,6 +103,32 @@ std::optional<SequenceValues> take(SequenceState& state, uint64_t count, bool as
   return values;
 }
 
+std::string after_taking(std::string_view record, uint64_t count) {
+  SequenceState state = read_sequence(record).value_or(SequenceState());
+  // The rest of this cycle, a whole one, and a part of the last one.
+  for (int step = 0; count > 0 && !state.is_unconfirmed; ++step) {
+    const auto values = take(state, count, /*as_many=*/true);
+    if (!values) break;
+    count -= values->count;
+    if (step == 1) count %= values->count;
+  }
+  return write_sequence(state);
+}
+
+uint64_t count_taken(std::string_view value) {
+  uint64_t count = 0;
+  const auto read = std::from_chars(value.data(), value.data() + value.size(), count);
+  return read.ptr == value.data() + value.size() && count <= kSequenceCountMax ? count : 0;
+}
+
+Result<int64_t> next_number(std::string_view key, std::string_view record) {
+  SequenceState state = read_sequence(record).value_or(SequenceState());
+  if (state.is_unconfirmed && !state.exhausted)
+    return fail(ErrorCode::kInvalid, unconfirmed_text(key, state.next));
+  if (const auto values = take(state, 1, /*as_many=*/false)) return values->first;
+  return fail(ErrorCode::kInvalid, Reason::kSequenceExhausted, std::string(kSequenceExhaustedText));
+}
+
 std::optional<SequenceState> read_sequence(std::string_view value) {
   const auto body = Body<sequences::Sequence>::read(value);
   if (!body) return std::nullopt;
@@ -114,11 +142,11 @@ std::optional<SequenceState> read_sequence(std::string_view value) {
                        .exhausted = of.exhausted(),
                        .is_unconfirmed = of.is_unconfirmed()};
 }
-std::string write_sequence(const SequenceState& state) {
+std::string write_sequence(const SequenceState& state, std::optional<int64_t> block_next) {
   return make_body([&](auto& builder) {
-    return sequences::CreateSequence(builder, state.increment, state.min, state.max, state.cycle,
-                                     state.gapless, state.next, state.exhausted,
-                                     state.is_unconfirmed);
+    return sequences::CreateSequence(
+        builder, state.increment, state.min, state.max, state.cycle, state.gapless, state.next,
+        state.exhausted, state.is_unconfirmed, block_next.has_value(), block_next.value_or(0));
   });
 }
 std::string write_values(const SequenceValues& values) {
@@ -137,7 +165,8 @@ std::optional<NextRequest> read_next(std::string_view body) {
   if (!next) return std::nullopt;
   const std::string_view idempotency = view_of((*next)->idempotency());
   const size_t at = idempotency.empty() ? 0 : body.find(idempotency);
-  return NextRequest{(*next)->count(), body.substr(at, idempotency.size()), (*next)->as_many()};
+  return NextRequest{(*next)->count(), body.substr(at, idempotency.size()), (*next)->as_many(),
+                     (*next)->unless_gapless()};
 }
 std::string write_next(const NextRequest& next) {
   return make_body([&](auto& builder) {
@@ -145,7 +174,8 @@ std::string write_next(const NextRequest& next) {
     if (!next.idempotency.empty())
       idempotency = builder.CreateVector(reinterpret_cast<const uint8_t*>(next.idempotency.data()),
                                          next.idempotency.size());
-    return sequences::CreateNext(builder, next.count, idempotency, next.as_many);
+    return sequences::CreateNext(builder, next.count, idempotency, next.as_many,
+                                 next.unless_gapless);
   });
 }
 
@@ -173,7 +203,9 @@ Result<Reply> apply_sequence_alter(const CommandView& command, Change& change) {
   if (!found->alive) return Reply{.outcome = Outcome::kNotFound, .revision = found->revision};
   const auto body = Body<sequences::Alter>::read(command.body);
   const sequences::Alter& wanted = **body;
-  if (wanted.if_revision() && *wanted.if_revision() != found->revision.value())
+  const bool is_another = wanted.if_created_by() != 0 && change.level() >= kTakenNumbersLevel &&
+                          found->created.version.value() > wanted.if_created_by();
+  if (is_another || (wanted.if_revision() && *wanted.if_revision() != found->revision.value()))
     return Reply{.outcome = Outcome::kNotSet, .revision = found->revision};
   SequenceState state = read_sequence(found->value).value_or(SequenceState());
   state.increment = wanted.increment().value_or(state.increment);
@@ -227,6 +259,12 @@ Result<Reply> apply_sequence_next(const CommandView& command, Change& change) {
     }
   }
   SequenceState state = read_sequence(sequence.value).value_or(SequenceState());
+  // An alteration may have overtaken the request for a block.
+  if (state.gapless && (next.as_many || next.unless_gapless) &&
+      change.level() >= kTakenNumbersLevel)
+    return Reply{.outcome = Outcome::kNotSet,
+                 .revision = sequence.revision,
+                 .body = std::string(kGaplessBody)};
   if (state.is_unconfirmed && !state.exhausted)
     return unfit(sequence, unconfirmed_text(command.key, state.next));
   const auto values = take(state, next.count, next.as_many);

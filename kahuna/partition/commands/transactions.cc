@@ -12,6 +12,7 @@
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/notes.h"
 #include "kahuna/partition/format/paged_strings.h"
+#include "kahuna/partition/format/sequence.h"
 #include "kahuna/partition/state/change.h"
 #include "kahuna/partition/state/due_keys.h"
 #include "kahuna/partition/state/import_epoch.h"
@@ -64,6 +65,19 @@ Result<> validate_lease(const txn::Write& write, bool is_page, SemanticLevel lev
   return {};
 }
 
+// A client may take numbers, but must not change a sequence in any other way.
+Result<> validate_taking(const txn::Write& write, SemanticLevel level) {
+  if (level < kTakenNumbersLevel)
+    return fail(ErrorCode::kVersion, Reason::kUnknownKind,
+                "a transaction takes no numbers until all members are upgraded");
+  const std::string_view key = view_of(write.key());
+  if (!is_sequence_key(key) || key.size() > kKeyBytesMax ||
+      count_taken(view_of(write.value())) == 0 || write.deletes() || write.follows() ||
+      write.ttl_ms() != 0 || write.events())
+    return malformed();
+  return {};
+}
+
 // Only the size of the command limits its pages.
 Result<> validate_writes(const List<txn::Write>* writes, SemanticLevel level) {
   size_t counted = 0;
@@ -73,11 +87,16 @@ Result<> validate_writes(const List<txn::Write>* writes, SemanticLevel level) {
   for (const txn::Write* write : all(writes)) {
     const bool is_page = !owner_of_page(view_of(write->key())).empty();
     if (!is_page && ++counted > kKeysMax) return too_many("writes");
+    const Keeps keeps{write->keeps()};
+    if (keeps == Keeps::kTaken) {
+      RETURN_IF_ERROR(validate_taking(*write, level));
+      keys.push_back(previous = view_of(write->key()));
+      continue;
+    }
     RETURN_IF_ERROR(validate_key(view_of(write->key()), level));
     RETURN_IF_ERROR(validate_ttl(write->ttl_ms(), write->flushable(), level));
     if (size_of(write->value()) > kValueBytesMax)
       return fail(ErrorCode::kTooLarge, "a value is too large");
-    const Keeps keeps{write->keeps()};
     if (keeps > (level >= kKeptFieldsLevel ? Keeps::kNewLease : Keeps::kEnds) ||
         (keeps == Keeps::kEnds && !is_page))
       return malformed();
@@ -208,6 +227,10 @@ Result<Revision> write(Change& change, const std::string& position, std::string_
   if (deletes) return found->alive ? change.remove(position, *found, false) : Revision();
   if (keeps == Keeps::kEnds)
     return change.put_copy(position, *found, patched(found->value, value), {});
+  if (keeps == Keeps::kTaken && !found->alive) return Revision();
+  if (keeps == Keeps::kTaken)
+    return change.put_copy(position, *found, after_taking(found->value, count_taken(value)),
+                           found->fields);
   Fields fields = found->alive ? kept_fields(found->fields, keeps) : Fields();
   if (keeps == Keeps::kDeadline && change.level() < kKeptLeaseLevel) fields.lease = 0;
   if (keeps != Keeps::kValue) fields.type = type_written(flushable, *found, change);

@@ -7,7 +7,9 @@
 //   SQ2 each reservation changes the record's version, so leaders know if their block is the
 //      latest;
 //   SQ3 a restored sequence gives no value until somebody sets its next one, since the old cluster
-//      may have given out any number of them.
+//      may have given out any number of them;
+//   SQ4 a transaction reads the record of a gapless sequence, and writes the count of the numbers that it has taken
+//       (Keeps::kTaken). So the numbers commit or abort with it, and follow the order of commits.
 #pragma once
 
 #include <cstdint>
@@ -16,6 +18,7 @@
 #include <string_view>
 
 #include "kahuna/partition/format/position.h"
+#include "runtime/error.h"
 
 namespace kahuna::partition {
 
@@ -40,8 +43,21 @@ struct SequenceValues {
 // Takes `count` consecutive values; `as_many`: fewer at the bound. nullopt: they do not fit.
 std::optional<SequenceValues> take(SequenceState& state, uint64_t count, bool as_many);
 
+inline bool is_sequence_key(std::string_view key) {
+  return key.size() > kSequencePrefix.size() && key.starts_with(kSequencePrefix);
+}
+// SQ4. The record after so many single numbers were taken, or as many as it has.
+std::string after_taking(std::string_view record, uint64_t count);
+// The count in the value of such a write, which is decimal. 0: the value is malformed.
+uint64_t count_taken(std::string_view value);
+// The number that the sequence with that key gives next. kInvalid: it gives none.
+Result<int64_t> next_number(std::string_view key, std::string_view record);
+// The body of the reply to NextRequest::unless_gapless.
+inline constexpr std::string_view kGaplessBody = "gapless";
+
 std::optional<SequenceState> read_sequence(std::string_view value);
-std::string write_sequence(const SequenceState& state);
+// `block_next` is for answers, as in schemas/sequences.fbs.
+std::string write_sequence(const SequenceState& state, std::optional<int64_t> block_next = {});
 std::string write_values(const SequenceValues& values);
 std::optional<SequenceValues> read_values(std::string_view body);
 
@@ -49,7 +65,7 @@ std::optional<SequenceValues> read_values(std::string_view body);
 struct NextRequest {
   uint64_t count = 0;
   std::string_view idempotency;
-  bool as_many = false;
+  bool as_many = false, unless_gapless = false;
 };
 std::optional<NextRequest> read_next(std::string_view body);
 std::string write_next(const NextRequest& next);

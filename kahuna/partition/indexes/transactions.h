@@ -57,7 +57,9 @@ enum class Keeps : uint8_t {
   kLease = 5,
   // From kLeasedWritesLevel on. It keeps nothing, and the write names a lease. An older node would
   // ignore that field, but it refuses this number.
-  kNewLease = 6
+  kNewLease = 6,
+  // From kTakenNumbersLevel on. Of a sequence: the value is a count, also in an intent (SQ4 of format/sequence.h).
+  kTaken = 7
 };
 
 // The fields of a live key after such a write, before its type and its time to live are set.

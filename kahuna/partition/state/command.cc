@@ -2,6 +2,7 @@
 
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/format/hidden_keys.h"
+#include "kahuna/partition/format/sequence.h"
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/partition/state/split_merge.h"
 #include "runtime/check.h"
@@ -74,7 +75,9 @@ Result<> validate_key(std::string_view key, SemanticLevel level) {
 }
 
 Result<> validate_key(const Kind& kind, std::string_view key) {
-  if (kind.names.empty()) return validate_key(key);
+  // The key of a transaction's request only chooses the partition.
+  if (kind.names.empty())
+    return kind.checks_itself && is_sequence_key(key) ? validate_any_key(key, kCurrentSemanticLevel) : validate_key(key);
   if (!key.starts_with(kind.names))
     return fail(ErrorCode::kInvalid, "this kind of request is not about a key");
   if (key.size() == kind.names.size()) return fail(ErrorCode::kInvalid, "the name is empty");

@@ -40,6 +40,8 @@ class GroupHooks {
   // The leader is about to hand over; a new leader begins. Neither may call the replicas.
   virtual std::vector<HandOverNote> notes_for_successor(PartitionId /*partition*/) { return {}; }
   virtual void on_note_of_predecessor(const HandOverNote& /*note*/) {}
+  // Likewise, and also before a split or merge: commands that store what only the leader's memory has.
+  virtual std::vector<partition::Command> last_commands(PartitionId /*partition*/) { return {}; }
 };
 
 // Gives the memory of a processed `list` to the next one.
