@@ -63,7 +63,10 @@ class Generator(Load):
             report = report_of(generator)
         if "events_per_second" in report:
             report |= {"seconds": seconds, "operations": round(report["events_per_second"] * seconds)}
-        elif report["workload"] == "hand-over":  # the generator reports the changes of the holder as gets
+        elif report["workload"] in (
+            "hand-over",
+            "semaphore",
+        ):  # the generator reports the changes of the holder as gets
             report |= {"latency_us": report["get_latency_us"], "operations": report["get_latency_us"]["count"]}
         return report
 

@@ -32,9 +32,11 @@ def measure(bench: Bench) -> None:
         {
             "put, 1 connection": load("put", "--connections", 1),
             "hand-over": load("hand-over", "--connections", 8, prefix="contended"),
+            "semaphore": load("semaphore", "--connections", 8, prefix="permits"),
         },
     )
     bench.compare("sequences", {"get": load("get"), "seq next": load("seq")})
+    bench.compare("numbered inserts", {"insert": load("insert"), "invoice": load("invoice")})
     redis = System("Redis", [], {"redis": given.redis})
     for workload in "put", "get":
         baseline = {"Redis": kahuna_bench(given, redis, workload)} if given.redis else {}

@@ -17,6 +17,7 @@
 #include "kahuna/client/keys.h"
 #include "kahuna/client/leases.h"
 #include "kahuna/client/locks.h"
+#include "kahuna/client/scripts.h"
 #include "kahuna/client/sequences.h"
 #include "kahuna/console/output.h"
 #include "kahuna/console/progress.h"
@@ -151,9 +152,9 @@ class Bench {
   }
   // Grants the lease that the operations need.
   Result<> prepare() {
-    if (options_.workload == Workload::kSeq) {
-      const auto made = ask<bool>(world_, *clients_[0], [this](Client& client, auto done) {
-        client::create_sequence(client, options_.prefix, {}, done);
+    if (const bool gapless = options_.workload == Workload::kInvoice; gapless || options_.workload == Workload::kSeq) {
+      const auto made = ask<bool>(world_, *clients_[0], [&](Client& client, auto done) {
+        client::create_sequence(client, options_.prefix + (gapless ? "invoices" : ""), {.gapless = gapless}, done);
       });
       return made ? Result<>() : fail(made.error());
     }
@@ -183,6 +184,7 @@ class Bench {
     if (!running_) return;
     Client& client = *clients_[slot % clients_.size()];
     if (options_.workload >= Workload::kTxn) return transact(client, slot, since);
+    if (options_.workload >= Workload::kInsert) return insert_by_script(client, slot, since);
     if (options_.workload >= Workload::kLock) return coordinate(client, slot, since);
     const BenchStep step = mix_.next();
     if (step.kind == BenchStep::Kind::kUpdate) return put(client, slot, step.key, since);
@@ -235,6 +237,17 @@ class Bench {
     });
   }
 
+  void insert_by_script(Client& client, size_t slot, Time since) {
+    const bool is_numbered = options_.workload == Workload::kInvoice;
+    client::Script script{
+        .text = std::string(is_numbered ? "let n = next @bucket" : "let n = @id") + " set (@bucket + '/' + to_string(n)) @value return n",
+        .parameters = {{"@bucket", options_.prefix + (is_numbered ? "invoices" : "inserts")}, {"@id", std::to_string(random_.next())}, {"@value", value_}}};
+    client::run_script(world_.host(), client, std::move(script), [this, slot, since](auto outcome) {
+      if (outcome && !outcome->ok()) outcome = fail(ErrorCode::kUnavailable, outcome->reason);
+      ended(slot, since, tally_.puts, outcome ? nullptr : &outcome.error());
+    });
+  }
+
   // Locks and sequences.
   void coordinate(Client& client, size_t slot, Time since) {
     if (options_.workload == Workload::kSeq)
@@ -245,7 +258,7 @@ class Bench {
     const bool alone = options_.workload == Workload::kLock;
     const std::string name = alone ? key(slot) : options_.prefix;
     const std::string owner = std::to_string(slot);
-    client::LockOptions how{.owner = owner};
+    client::LockOptions how{.owner = owner, .limit = options_.workload == Workload::kSemaphore ? 3U : 0};
     if (!alone) how.wait = Duration::seconds(60);
     // Of a lock that all want, the time counts from one holder to the next.
     client::acquire_lock(

@@ -24,7 +24,9 @@ void BenchVerb::declare(Syntax& syntax) {
       "--workload", workload_,
       "put | get | mixed | ttl (puts that expire) | lease (puts under one) | as-of (gets at one "
       "time) | list (100 names each) | ycsb-a to ycsb-f (YCSB's mixes) | lock (and unlock) | "
-      "hand-over (of one contended lock) | seq | txn (reads two keys of a partition and writes "
+      "hand-over (of one contended lock) | semaphore (the same with 3 permits) | seq | insert (a "
+      "script that writes a new key) | invoice (the same with a gapless number) | txn (reads two "
+      "keys of a partition and writes "
       "them) | txn-spread (any two) | txn-once (two conditions and two writes in one request) | "
       "script (three statements about two keys of a partition) | script-txn (the same as a "
       "transaction of the client) | script-ephemeral (the same with ephemeral keys) | transfer "

@@ -14,8 +14,9 @@ namespace kahuna::cli {
 // names of 100 keys.
 // From kYcsbA to kYcsbF: bench_keys.h.
 // From kTxn to kTransferScript: bench_txn.h.
-// kLock acquires and releases uncontended locks, kHandOver one contended lock; kSeq takes numbers of
-// a sequence.
+// kLock acquires and releases uncontended locks, kHandOver one contended lock; kSemaphore is that lock with
+// a limit. kSeq takes numbers of a sequence. kInsert is a script that writes a new key, and kInvoice numbers that key from a
+// gapless sequence.
 enum class Workload : uint8_t {
   kPut,
   kGet,
@@ -32,7 +33,10 @@ enum class Workload : uint8_t {
   kYcsbF,
   kLock,
   kHandOver,
+  kSemaphore,
   kSeq,
+  kInsert,
+  kInvoice,
   kTxn,
   kTxnSpread,
   kTxnOnce,
@@ -43,18 +47,33 @@ enum class Workload : uint8_t {
   kTransferScript,
   kWatch
 };
-inline constexpr std::array<std::string_view, 25> kWorkloadNames{"put",        "get",
-                                                                 "mixed",      "ttl",
-                                                                 "lease",      "as-of",
-                                                                 "list",       "ycsb-a",
-                                                                 "ycsb-b",     "ycsb-c",
-                                                                 "ycsb-d",     "ycsb-e",
-                                                                 "ycsb-f",     "lock",
-                                                                 "hand-over",  "seq",
-                                                                 "txn",        "txn-spread",
-                                                                 "txn-once",   "script",
-                                                                 "script-txn", "script-ephemeral",
-                                                                 "transfer",   "transfer-script",
+inline constexpr std::array<std::string_view, 28> kWorkloadNames{"put",
+                                                                 "get",
+                                                                 "mixed",
+                                                                 "ttl",
+                                                                 "lease",
+                                                                 "as-of",
+                                                                 "list",
+                                                                 "ycsb-a",
+                                                                 "ycsb-b",
+                                                                 "ycsb-c",
+                                                                 "ycsb-d",
+                                                                 "ycsb-e",
+                                                                 "ycsb-f",
+                                                                 "lock",
+                                                                 "hand-over",
+                                                                 "semaphore",
+                                                                 "seq",
+                                                                 "insert",
+                                                                 "invoice",
+                                                                 "txn",
+                                                                 "txn-spread",
+                                                                 "txn-once",
+                                                                 "script",
+                                                                 "script-txn",
+                                                                 "script-ephemeral",
+                                                                 "transfer",
+                                                                 "transfer-script",
                                                                  "watch"};
 inline bool is_transfer(Workload workload) {
   return workload == Workload::kTransfer || workload == Workload::kTransferScript;
