@@ -264,7 +264,7 @@ func (o *operation) judge(call context.Context, ended *requestCopy, reply respon
 	case isNotEncoded(err):
 		return true, fmt.Errorf("%w: names must be UTF-8: %v", ErrInvalid, err)
 	case refusal(err) != nil:
-		return true, withReason(o.refused(err), o.reason)
+		return true, withReason(withThrown(o.refused(err), trailer), o.reason)
 	case o.reason == ReasonQueueTimeout: // the node is healthy
 		o.age = cmp.Or(first(trailer, "kahuna-age"), o.age)
 		return false, err

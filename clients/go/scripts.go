@@ -5,12 +5,30 @@ import (
 	"fmt"
 	"time"
 
+	"google.golang.org/grpc/metadata"
+
 	pb "kahuna/api/v1"
 )
 
 // ErrResultLost is an ErrUnknownOutcome: a script or a Txn has taken effect, but its reply was lost
 // and the cluster has not stored its result.
 var ErrResultLost = fmt.Errorf("%w: the request has taken effect, but its result was lost", ErrUnknownOutcome)
+
+// ThrownError is the ErrConditionFailed of a script that has thrown up to 1 KiB. Find it with errors.As.
+type ThrownError struct {
+	error
+	// Value is that of `throw`. An array or object is JSON.
+	Value string
+}
+
+func (e *ThrownError) Unwrap() error { return e.error }
+
+func withThrown(err error, trailer metadata.MD) error {
+	if values := trailer.Get("kahuna-thrown-bin"); len(values) > 0 {
+		return &ThrownError{err, values[0]}
+	}
+	return err
+}
 
 // RunScript runs a script as one transaction. ErrConditionFailed: it threw, failed or rolled back.
 func (c *Client) RunScript(ctx context.Context, script string, parameters map[string]string) (*pb.ScriptResponse, error) {

@@ -46,6 +46,7 @@ ScriptOutcome outcome_of(const scripts::Ran& ran, const Reply& reply) {
                         .forgotten = ran.forgotten(),
                         .warning = reply.value,
                         .cause = cause_of(ran)};
+  if (ran.has_thrown()) outcome.thrown = view_of(ran.thrown());
   for (const scripts::Value* value : all(ran.values())) {
     ScriptOutcome::Item item{.revision = value->revision(),
                              .expires_ms = static_cast<int64_t>(value->expires_ms()),

@@ -59,6 +59,7 @@ struct ScriptOutcome {
   bool forgotten = false;    // the items are lost; see Script::accepts_lost_result
   std::string warning;       // about the script's text, for its author
   Reason cause = {};         // for programs: kSyntax, kScriptFailed, kConflict or none
+  std::optional<std::string> thrown = {};  // the value of `throw`; an array or object is JSON
 
   // False: nothing was changed.
   bool ok() const {

@@ -490,6 +490,12 @@ bool Compiler::resolve_calls() {
 
 // --- the whole ---
 
+static bool is_one_request(const Command& command) {
+  using enum Command::What;
+  return command.what != kRequire &&
+         (command.ttl == 0 || command.what == kSet || command.what == kExtend);
+}
+
 bool Compiler::look_over() {
   Program& program = *program_;
   using What = Command::What;
@@ -508,7 +514,7 @@ bool Compiler::look_over() {
                    "GET BY BUCKET can be used there");
   program.is_single = !program.has_begin && statements_ == 1 && program.commands.size() == 1 &&
                       program.functions.empty() && !program.computes_keys &&
-                      program.commands[0].what != What::kRequire;
+                      is_one_request(program.commands[0]);
   return true;
 }
 

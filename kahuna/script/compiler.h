@@ -134,6 +134,8 @@ class Compiler {
   bool command(bool lets);
   void name_command(const Token& first, Command& command) const;
   void put(Command command);
+  bool expiry(Command& command);
+  bool read_options(Command& command);
   bool past(Command& command);
   bool set_options(Command& command);
   bool require();

@@ -17,18 +17,19 @@ bool Compiler::is_contextual_command() const {
 
 bool Compiler::defines_contextual_command() const {
   for (size_t i = 0; i + 1 < tokens_.size(); ++i)
-    if (is_word("function", i) && (is_word("add", i + 1) || is_word("next", i + 1))) return true;
+    if (is_word("function", i) &&
+        (is_word("add", i + 1) || is_word("eadd", i + 1) || is_word("next", i + 1)))
+      return true;
   return false;
 }
 
 // In a script with a function of such a name, add (…) stays a call.
 bool Compiler::begins_command_with_computed_key() const {
-  return !defines_command_ && token(1).is("(") && (is_word("add") || is_word("next"));
+  return !defines_command_ && token(1).is("(") &&
+         (is_word("add") || is_word("eadd") || is_word("next"));
 }
 
 bool Compiler::computed_key(Command& command) {
-  if (command.ephemeral)
-    return wrong(token(), "an ephemeral key cannot be computed; pass it as a parameter");
   ++next_;
   if (at(Token::Kind::kText)) command.key.text = token().text;
   if (!expression() || !expect(")")) return false;
@@ -125,6 +126,7 @@ bool Compiler::command(bool lets) {
     case What::kAdd:
       if (!expression()) return false;
       command.value = ++command.values;
+      if (!expiry(command)) return false;
       break;
     case What::kExtend:
       if (!expression()) return false;
@@ -134,7 +136,7 @@ bool Compiler::command(bool lets) {
     case What::kRequire:
     case What::kDelete: break;
     default:
-      if (!past(command)) return false;
+      if (!read_options(command)) return false;
   }
   put(std::move(command));
   return true;
@@ -144,6 +146,25 @@ void Compiler::put(Command command) {
   line_ = command.line;
   program_->commands.push_back(std::move(command));
   emit(Op::kCommand, static_cast<uint32_t>(program_->commands.size() - 1));
+}
+
+// Parses `ex MILLISECONDS`, if that follows.
+bool Compiler::expiry(Command& command) {
+  if (!take(Word::kEx)) return true;
+  if (!expression()) return false;
+  command.ttl = ++command.values;
+  return true;
+}
+
+bool Compiler::read_options(Command& command) {
+  if (command.what == Command::What::kGet && token().is(Word::kEx)) return expiry(command);
+  // CPL1. In an older script the next statement may be a call of its function `limit`.
+  if (command.what == Command::What::kBucket && is_word("limit") && !token(1).is("(")) {
+    ++next_;
+    if (!expression()) return false;
+    command.limit = ++command.values;
+  }
+  return past(command);
 }
 
 // Parses the time of a read.

@@ -371,6 +371,37 @@ Result<Value> keys_of(Arguments a, RunContext& around) {
   return limited(std::move(names), around);
 }
 
+// A copy of the object a[0], whose member a[1] has the value a[2], or is missing without that argument.
+Result<Value> changed_object(std::string_view function, Arguments a, RunContext& around) {
+  if (a[0].type() != Type::kObject || a[1].type() != Type::kText) return unusable(function, a);
+  std::vector<std::string> names = a[0].names();
+  std::vector<Value> items = a[0].items();
+  around.work += names.size() * kStepsAnItem;
+  const auto place = std::ranges::find(names, a[1].text()) - names.begin();
+  const bool is_member = place < std::ssize(names), sets = a.size() == 3;
+  if (sets && is_member) {
+    items[place] = a[2];
+  } else if (sets) {
+    names.push_back(a[1].text());
+    items.push_back(a[2]);
+  } else if (is_member) {
+    names.erase(names.begin() + place);
+    items.erase(items.begin() + place);
+  }
+  if (items.size() > kItemsMax)
+    return wrong("An object has at most " + std::to_string(kItemsMax) + " members");
+  Value object(std::move(names), std::move(items), &around.memory);
+  if (object.depth() > Value::kDepthMax)
+    return wrong("Arrays and objects nest at most " + std::to_string(Value::kDepthMax) + " deep");
+  return object;
+}
+Result<Value> with_member(Arguments a, RunContext& around) {
+  return changed_object("with", a, around);
+}
+Result<Value> without_member(Arguments a, RunContext& around) {
+  return changed_object("without", a, around);
+}
+
 // --- what is known of a key, and of time ---
 
 Result<Value> revision_of(Arguments a, RunContext&) {
@@ -454,6 +485,8 @@ const std::vector<Function>& functions() {
       {"to_string", 1, 1, to_text, "(value)"},
       {"trim", 1, 1, trim, "(text): without spaces around it"},
       {"upper", 1, 1, change_case<true>, "(text): in upper case"},
+      {"with", 3, 3, with_member, "(object, name, value): the object with that member set"},
+      {"without", 2, 2, without_member, "(object, name): the object without that member"},
   };
   return all;
 }

@@ -234,7 +234,9 @@ Result<Machine::Next> Machine::step(const Instruction& at) {
       if (value.depth() > 0)
         if (const Result<> json = put_json(value, text, kTextBytesMax); !json)
           text = json.error().text;
-      return fail_at(at.line, text);
+      const Next stop = fail_at(at.line, text);
+      if (text.size() <= kReasonBytesMax) outcome_.thrown = std::move(text);
+      return stop;
     }
     case Op::kSleep: return sleep(at);
     case Op::kCommit:

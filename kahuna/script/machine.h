@@ -54,9 +54,10 @@ struct Item {
 struct Outcome {
   Kind kind = Kind::kGet;
   std::vector<Item> items;
-  std::string reason;     // of a failure
-  uint32_t needs_ms = 0;  // as in schemas/scripts.fbs
-  Reason cause = {};      // of a command that the cluster has refused
+  std::string reason;                      // of a failure
+  uint32_t needs_ms = 0;                   // as in schemas/scripts.fbs
+  Reason cause = {};                       // of a command that the cluster has refused
+  std::optional<std::string> thrown = {};  // the value of `throw`, as a text or as JSON
 };
 
 class Commands {

@@ -95,7 +95,7 @@ struct Command {
   uint8_t values = 0;                          // how many
   uint8_t value = 0;                           // that is set, added, or the token
   uint8_t compare = 0, revision = 0, ttl = 0;  // cmp, cmprev, ex
-  uint8_t at = 0, as_of = 0;
+  uint8_t at = 0, as_of = 0, limit = 0;
   uint8_t computed_key = 0;  // then key.text is only the text with which its expression begins
   bool names_only = false;   // kBucket, kPrefix: the keys stand in place of their values
   bool lets = false;         // its value is pushed
@@ -103,7 +103,7 @@ struct Command {
 
   bool writes() const {
     return what == What::kSet || what == What::kDelete || what == What::kExtend ||
-           what == What::kAdd;
+           what == What::kAdd || (what == What::kGet && ttl != 0);
   }
 };
 
@@ -143,6 +143,9 @@ struct Program {
 
   size_t bytes() const;  // an estimate, in memory
 };
+
+// The first likely mistake that only a run would show, for `kahuna run --check`. Empty: there is none.
+std::string advice_on(const Program& program);
 
 // Errors are kInvalid, and begin with "Syntax error". Takes up to 128 KiB of the stack.
 Result<std::shared_ptr<const Program>> compile(std::string_view text);

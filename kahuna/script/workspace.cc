@@ -105,6 +105,11 @@ Result<Store::Past> Workspace::past(const Command& command, std::span<const Valu
     ASSIGN_OR_RETURN(past.revision, integer(command.at));
     if (*past.revision < 0) return fail(ErrorCode::kInvalid, "Revisions begin at 0");
   }
+  if (command.limit != 0) {
+    ASSIGN_OR_RETURN(const int64_t limit, integer(command.limit));
+    if (limit < 1) return fail(ErrorCode::kInvalid, "A LIMIT is 1 or more");
+    past.limit = static_cast<size_t>(limit);
+  }
   if (command.as_of != 0) {
     ASSIGN_OR_RETURN(past.as_of_ms, integer(command.as_of));
     if (past.as_of_ms <= 0)
@@ -189,6 +194,11 @@ Result<Outcome> Workspace::get(const Command& command, const std::string& key,
   const bool is_get = command.what == Command::What::kGet;
   if (!seen.exists) return outcome_of(Kind::kDoesNotExist, key, is_get ? -1 : 0);
   if (is_get) RETURN_IF_ERROR(store_.check_value(key, seen.value));
+  if (command.ttl != 0) {
+    ASSIGN_OR_RETURN(Outcome extended, extend(command, key, values));
+    if (extended.kind != Kind::kExtended) return extended;
+    ASSIGN_OR_RETURN(seen, look({command.ephemeral, key}));
+  }
   return Outcome{.kind = is_get ? Kind::kGet : Kind::kExists,
                  .items = {item_of(key, seen, is_get)}};
 }
@@ -255,6 +265,11 @@ Result<Outcome> Workspace::add(const Command& command, const std::string& key,
   if (amount.type() != Value::Type::kInteger)
     return fail(ErrorCode::kInvalid,
                 "ADD takes an integer, found " + std::string(name_of(amount.type())));
+  int64_t ttl_ms = 0;
+  if (command.ttl != 0) {
+    ASSIGN_OR_RETURN(ttl_ms, ttl_of(values[command.ttl - 1], "ADD EX"));
+    if (ttl_ms < 0) return outcome_of(Kind::kInvalidInput, key, 0);
+  }
   const Name name{command.ephemeral, key};
   ASSIGN_OR_RETURN(const View seen, look(name));
   const std::optional<int64_t> before = seen.exists ? counter_in(seen.value) : 0;
@@ -265,8 +280,7 @@ Result<Outcome> Workspace::add(const Command& command, const std::string& key,
   if (__builtin_add_overflow(*before, amount.integer(), &sum))
     return fail(ErrorCode::kInvalid, "The sum would not fit into 64 bits");
   Entry& entry = entry_of(name);
-  // A newly created key does not expire.
-  if (!seen.exists) entry.ttl_ms = 0;
+  if (!seen.exists) entry.ttl_ms = ttl_ms;
   entry.leaves_lease |= !seen.exists;
   write(entry, std::to_string(sum));
   Outcome done = outcome_of(Kind::kSet, key, entry.before->revision + 1);
@@ -285,12 +299,15 @@ Result<Outcome> Workspace::remove(const Command& command, const std::string& key
   Entry& entry = entry_of(name);
   if (entry.value) let_go(entry.value->size());
   entry = {.before = std::move(entry.before), .written = true};
+  ++deleted_keys_;
   return outcome_of(Kind::kDeleted, key, entry.before->revision + 1);
 }
 
 Result<Outcome> Workspace::extend(const Command& command, const std::string& key,
                                   std::span<const Value> values) {
-  ASSIGN_OR_RETURN(const int64_t ttl_ms, ttl_of(values[command.ttl - 1], "EXTEND"));
+  ASSIGN_OR_RETURN(
+      const int64_t ttl_ms,
+      ttl_of(values[command.ttl - 1], command.what == Command::What::kGet ? "GET EX" : "EXTEND"));
   if (ttl_ms < 0) return outcome_of(Kind::kInvalidInput, key, 0);
   const Name name{command.ephemeral, key};
   ASSIGN_OR_RETURN(const View seen, look(name));
@@ -305,6 +322,9 @@ Result<Outcome> Workspace::list(const Command& command, const std::string& key,
                                 std::span<const Value> values) {
   ASSIGN_OR_RETURN(Store::Past past, this->past(command, values));
   past.only_keys = command.names_only;
+  const size_t wanted = past.limit;
+  // The script may have deleted some of the first keys.
+  if (wanted != 0) past.limit += deleted_keys_;
   const bool is_bucket = command.what == Command::What::kBucket;
   memory_.give(std::exchange(bytes_listed_, 0));
   listed_ = std::vector<Store::Listed>();
@@ -334,6 +354,7 @@ Result<Outcome> Workspace::list(const Command& command, const std::string& key,
   }
   Outcome outcome;
   for (auto& [name, item] : all) {
+    if (wanted != 0 && outcome.items.size() == wanted) break;
     if (command.names_only)
       item.value = name;
     else

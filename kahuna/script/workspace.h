@@ -31,6 +31,7 @@ class Store {
     std::optional<int64_t> revision;
     int64_t as_of_ms = 0;
     bool only_keys = false;  // of a list: its values may be left out
+    size_t limit = 0;        // of a bucket: the keys after so many may be left out; 0: none
   };
 
   virtual ~Store() = default;
@@ -157,6 +158,7 @@ class Workspace final : public Commands {
   size_t bytes_held_ = 0, bytes_listed_ = 0;  // the latter by the last list
   std::map<Name, Entry> entries_;
   Name last_set_;
+  size_t deleted_keys_ = 0;
   // The last list of current persistent keys, without their values. Their deletion needs no read.
   std::vector<Store::Listed> listed_;
 };

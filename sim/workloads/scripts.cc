@@ -141,10 +141,12 @@ class ScriptsGenerator final : public Generator {
     if (which == 0) history.set_steps(number, {to_first, to_second});
     if (which == 1 || which == 4) history.set_steps(number, {to_second});
     if (which == 2 || which == 5) history.set_steps(number, {to_first});
-    const bool computes = !ephemeral_ && arrival % 3 == 0;
+    // A computed ephemeral key takes a two-phase commit.
+    const bool computes = arrival % 3 == 0 &&
+                          !(ephemeral_ && issuer_.state().workload.limits.drops_operation_records);
+    const std::string text = text_for(kScripts[which], is_ephemeral(a), is_ephemeral(b));
     client::Script script{
-        .text = computes ? with_computed_keys(kScripts[which])
-                         : text_for(kScripts[which], is_ephemeral(a), is_ephemeral(b)),
+        .text = computes ? with_computed_keys(text) : text,
         .parameters = {
             {"@a", a}, {"@b", b}, {"@aside", a + "aside"}, {"@value", fmt::format("{} ", value)}}};
     script.parameters.emplace_back("@bucket", History::bucket_of(a));

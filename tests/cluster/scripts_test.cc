@@ -170,6 +170,18 @@ TEST_F(SharedScripts, CommitOrAbortTheNumbersOfAGaplessSequence) {
   EXPECT_EQ(outcome_text("let n = next ('bi' + 'lls') return n"), "4");
 }
 
+TEST_F(SharedScripts, ComputeEphemeralKeysAndReadTheFirstKeysOfABucket) {
+  for (const char* count : {"1", "2"})
+    EXPECT_EQ(outcome_text("eadd ('rate/' + @u) 1 ex 60000", {{"@u", "ada"}}), count);
+  EXPECT_EQ(outcome_text("let n = eget ('rate/' + 'ada') return [n, expires(n) > 0]"), "2\ntrue");
+  EXPECT_EQ(outcome_text("for i in 1..5 do set ('jobs/' + to_string(i)) i end return 5"), "5");
+  EXPECT_EQ(outcome_text("get by bucket jobs limit 2"), "1\n2");
+  EXPECT_EQ(outcome_text("delete 'jobs/1' get by bucket jobs limit 2"), "2\n3");
+  EXPECT_EQ(outcome_text("eget by bucket rate limit 1"), "2");
+  EXPECT_EQ(outcome_text("get 'jobs/2' ex 60000"), "2");
+  EXPECT_EQ(outcome_text("let v = get 'jobs/2' return expires(v) > 0"), "true");
+}
+
 TEST_F(SharedScripts, WriteOnlyWithTheTokenOfTheLock) {
   const auto lock = [&](std::string holder) {
     return wait<Result<client::Grant>>([&](auto done) {

@@ -56,10 +56,46 @@ TEST(ScriptWorkspace, RefusesKeysThatCannotBeComputed) {
        {"set ('') 1", "The key is empty at line 1"},
        {"let id = 1 set ('order/' + id) 1",
         "Invalid operands: a text + an integer; to join them, write to_string(…) around the number "
-        "at line 1"},
-       {"eset ('a') 1",
-        "Syntax error at line 1, column 6: an ephemeral key cannot be computed; pass it as a "
-        "parameter"}});
+        "at line 1"}});
+}
+
+TEST(ScriptWorkspace, ComputesEphemeralKeys) {
+  testing::expect_in_turn({{"eadd ('rate/' + 'ada') 2", "2"},
+                           {"let n = eget ('rate/' + 'ada') return n", "2"},
+                           {"let n = get 'rate/ada' return is_null(n)", "true"}});
+}
+
+TEST(ScriptWorkspace, GivesATimeToLiveToANewCounterAndExtendsItByARead) {
+  const std::string left = " let v = get n return expires(v) - current_time()";
+  testing::expect_in_turn({{"add n 1 ex 500" + left, "500"},
+                           {"add n 1 ex 9000" + left, "500"},
+                           {"let v = get n ex 700 return v", "2"},
+                           {left, "700"},
+                           {"let v = get absent ex 700 return is_null(v)", "true"},
+                           {"get n ex -1", "The time to live is negative at line 1"}});
+}
+
+TEST(ScriptWorkspace, ReadsTheFirstKeysOfABucket) {
+  testing::expect_in_turn({{"set 'b/1' 1 set 'b/2' 2 set 'b/3' 3 return 0", "0"},
+                           {"get by bucket b limit 2", "1\n2"},
+                           {"get keys by bucket b limit '1'", "b/1"},
+                           {"delete 'b/1' set 'b/0' 0 get by bucket b limit 2", "0\n2"},
+                           {"get by bucket b limit 0", "A LIMIT is 1 or more at line 1"}});
+}
+
+TEST(ScriptWorkspace, ReportsTheThrownValue) {
+  testing::MemoryStore store;
+  EXPECT_EQ(testing::run(store, "throw 'sold out'").thrown, "sold out");
+  EXPECT_EQ(testing::run(store, "throw {left: 0}").thrown, R"({"left":0})");
+  EXPECT_EQ(testing::run(store, "return 1 / 0").thrown, std::nullopt);
+}
+
+TEST(ScriptWorkspace, AdvisesOnJoinedNumbersAndUnsetVariables) {
+  const auto advice = [](std::string_view text) { return advice_on(*compile(text).value()); };
+  EXPECT_TRUE(advice("let a = get a set a a + @n").starts_with("Line 1 joins a and @n,"));
+  EXPECT_TRUE(advice("let total = 1\nreturn totl").starts_with("Line 2 uses the variable 'totl'"));
+  EXPECT_EQ(advice("let a = get a set a to_int(a) + @n"), "");
+  EXPECT_EQ(advice("let a = 1 for i in 1..2 do set ('k/' + @u) a + i + @n end"), "");
 }
 
 TEST(ScriptWorkspace, WarnsOfAVariableInThePlaceOfAKey) {

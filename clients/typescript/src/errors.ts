@@ -63,6 +63,8 @@ export class Conflict extends KahunaError {
 /** The script is malformed, threw an error or rolled back. */
 export class ScriptError extends KahunaError {
   override readonly name = 'ScriptError';
+  /** The value of `throw`. An array or object is JSON. */
+  thrown?: string;
 }
 
 /** The lock could not be acquired within `waitMs`. */

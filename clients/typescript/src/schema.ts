@@ -1009,6 +1009,8 @@ export interface Ran {
   forgotten: boolean;
   needsMs: number;
   cause: number;
+  thrown: Buffer;
+  hasThrown: boolean;
 }
 export const Ran = new Table<Ran>([
   ['kind', 0, 'B', 0],
@@ -1022,4 +1024,6 @@ export const Ran = new Table<Ran>([
   ['forgotten', 6, '?', false],
   ['needsMs', 9, 'I', 0],
   ['cause', 10, 'B', 0],
+  ['thrown', 11, 'bytes', EMPTY],
+  ['hasThrown', 12, '?', false],
 ]);

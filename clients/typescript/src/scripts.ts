@@ -69,8 +69,11 @@ export async function runScript(
   }
   if (!ran || ran.conflict || ran.timedOut || ran.needsMs)
     throw new Conflict(ran?.reason.toString(), { reason: ran?.conflict ? 'conflict' : undefined });
-  if (FAILURES.includes(ran.kind))
-    throw new ScriptError(ran.reason.toString(), { reason: reasonNamed(ran.cause) });
+  if (FAILURES.includes(ran.kind)) {
+    const error = new ScriptError(ran.reason.toString(), { reason: reasonNamed(ran.cause) });
+    if (ran.hasThrown) error.thrown = toText(ran.thrown);
+    throw error;
+  }
   if (ran.forgotten)
     throw new UnknownOutcome(
       'the script has taken effect, but its reply was lost, and its result was too large or ' +

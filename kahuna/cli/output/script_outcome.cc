@@ -31,6 +31,7 @@ Object to_json(const client::ScriptOutcome& outcome) {
   out.text("kind", name_of(outcome.kind)).list("values", std::move(values));
   reason.empty() ? out.null("reason") : out.text("reason", reason);
   if (outcome.cause != Reason::kNone) out.text("cause", name_of(outcome.cause));
+  if (outcome.thrown) out.text_or_bytes("thrown", *outcome.thrown);
   return out.truth("replayed", outcome.replayed);
 }
 

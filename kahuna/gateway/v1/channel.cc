@@ -1,5 +1,6 @@
 #include "kahuna/gateway/v1/channel.h"
 
+#include "kahuna/text/encoding.h"
 #include "kahuna/text/writer.h"
 
 namespace kahuna::gateway::v1 {
@@ -16,6 +17,10 @@ http::Headers headers_of(const Failure& failure, http::Headers headers) {
     headers.push_back({"kahuna-reason", std::string(reason)});
   if (failure.is_stored) headers.push_back({"kahuna-stored", "true"});
   if (failure.age) headers.push_back({"kahuna-age", std::to_string(failure.age.value())});
+  // Clients of gRPC take 8 KiB of headers, and the message has the value too.
+  constexpr size_t kThrownBytesMax = 1024;
+  if (failure.thrown && failure.thrown->size() <= kThrownBytesMax)
+    headers.push_back({"kahuna-thrown-bin", text::to_base64(*failure.thrown)});
   return headers;
 }
 

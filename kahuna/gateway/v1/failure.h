@@ -2,6 +2,7 @@
 #pragma once
 
 #include <expected>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -28,7 +29,8 @@ struct Failure {
   Code code;
   std::string text;
   Reason reason;
-  Timestamp age;           // with Reason::kQueueTimeout: the call's place in the queue
+  Timestamp age;                      // with Reason::kQueueTimeout: the call's place in the queue
+  std::optional<std::string> thrown;  // by a script
   bool is_stored = false;  // under the request id, so no other attempt takes effect either
   bool is_id_too_old = false, is_result_lost = false;
 };

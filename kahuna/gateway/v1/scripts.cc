@@ -25,10 +25,13 @@ Outcome run_script(Call& call) {
                    }));
   if (outcome.kind == kInvalidInput || outcome.cause == Reason::kSyntax)
     return refuse(Code::kInvalidArgument, outcome.reason, outcome.cause);
-  if (!outcome.ok())
-    return refuse(outcome.can_succeed ? Code::kAborted : Code::kFailedPrecondition,
-                  outcome.reason + (outcome.warning.empty() ? "" : ". ") + outcome.warning,
-                  outcome.cause);
+  if (!outcome.ok()) {
+    Failure failure(outcome.can_succeed ? Code::kAborted : Code::kFailedPrecondition,
+                    outcome.reason + (outcome.warning.empty() ? "" : ". ") + outcome.warning,
+                    outcome.cause);
+    failure.thrown = outcome.thrown;
+    return std::unexpected(std::move(failure));
+  }
   if (outcome.forgotten) return report_lost_result();
   for (const client::ScriptOutcome::Item& item : outcome.items) {
     Output value = call.out.inner("values");

@@ -159,9 +159,10 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::bucket(bool ephemeral,
   size_t taken = 0;
   forget_earlier_reads();
   if (txn::Attempt* attempt = attempt_for(ephemeral, past)) {
+    const bool is_short = past.limit != 0 && past.limit < kLongListKeys;
     ASSIGN_OR_RETURN(std::vector<txn::Item> items,
                      attempt->scan(s_, bucket,
-                                   {.limit = limited_ ? kLongListKeys : 0,
+                                   {.limit = limited_ && !is_short ? kLongListKeys : past.limit,
                                     .bytes = bytes,
                                     .is_exact = true,
                                     .only_keys = past.only_keys}));
@@ -181,7 +182,9 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::bucket(bool ephemeral,
                          .key = bucket,
                          .of_a_bucket = true,
                          .cursor = std::move(cursor),
-                         .limit = kPageMax,
+                         .limit = past.limit != 0 && past.limit < kPageMax
+                                      ? static_cast<uint32_t>(past.limit)
+                                      : kPageMax,
                          .at = time_of(ephemeral, past)};
     request.body = make_body([&](auto& builder) {
       return keys::CreateRange(builder, 0, 0, false, past.only_keys ? 1 : 0);
@@ -197,7 +200,7 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::bucket(bool ephemeral,
     }
     if (taken > bytes) return too_much();
     cursor = std::move(reply.page.cursor);
-    if (cursor.empty()) return found;
+    if (cursor.empty() || (past.limit != 0 && found.size() >= past.limit)) return found;
     has_stopped_ = limited_ && is_large(world_, found.size(), kLongListKeys);
     if (has_stopped_) return too_late();
   }

@@ -159,9 +159,11 @@ void Scripts::fetch(const std::string& hash, Request&& request, Done done,
 void Scripts::begin(Request&& request, const std::string& hash, Program program, Done done,
                     CountedPtr<Responder> client) {
   const auto body = Body<scripts::Run>::read(request.command.body);
-  if (!program->warning.empty())
-    done = [program, done = std::move(done)](Response&& response) mutable {
-      response.value = program->warning;
+  const bool advises = (*body)->only_compiles() && program->warning.empty();
+  if (std::string warning = advises ? script::advice_on(*program) : program->warning;
+      !warning.empty())
+    done = [warning = std::move(warning), done = std::move(done)](Response&& response) mutable {
+      response.value = std::move(warning);
       done(std::move(response));
     };
   if ((*body)->only_compiles()) return done(script_answer(text_reply(*program, hash)));
@@ -230,6 +232,8 @@ Result<> Scripts::locate_keys(Job& job) const {
       // SCR1. The text with which the key begins is the same in each run, and often names its bucket.
       if (command.writes() && job.anchor.empty())
         job.anchor = partition::validate_key(key) ? key : "script";
+      if (command.ephemeral)
+        add(job.ephemeral, world_.service.view().partition_of(key, /*ephemeral=*/true));
       continue;
     }
     if (command.ephemeral) {
@@ -302,8 +306,8 @@ std::optional<PartitionId> Scripts::sole_partition_of(const Job& job) const {
 
 bool Scripts::fits_one_turn(const Job& job) {
   const script::Program& program = *job.program;
-  if (program.sleeps || program.has_next || program.has_prefix || job.settings.snapshot_ms != 0 ||
-      job.durable.size() + job.ephemeral.size() != 1)
+  if (program.sleeps || program.computes_keys || program.has_next || program.has_prefix ||
+      job.settings.snapshot_ms != 0 || job.durable.size() + job.ephemeral.size() != 1)
     return false;
   if (job.durable.empty())
     return !job.settings.only_durable && (job.is_ephemeral() || !job.may_write());

@@ -55,6 +55,9 @@ class Conflict(KahunaError):
 class ScriptError(KahunaError):
     """The script is malformed, threw an error or rolled back."""
 
+    thrown: str | None = None
+    """The value of `throw`. An array or object is JSON."""
+
 
 class LockBusy(KahunaError):
     """The lock could not be acquired within `wait`."""

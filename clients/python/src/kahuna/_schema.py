@@ -1100,6 +1100,8 @@ class Ran(Table):
     forgotten: bool = False
     needs_ms: int = 0
     cause: int = 0
+    thrown: bytes = b""
+    has_thrown: bool = False
     LAYOUT = (
         ("kind", 0, "B"),
         ("reason", 1, "bytes"),
@@ -1112,4 +1114,6 @@ class Ran(Table):
         ("forgotten", 6, "?"),
         ("needs_ms", 9, "I"),
         ("cause", 10, "B"),
+        ("thrown", 11, "bytes"),
+        ("has_thrown", 12, "?"),
     )

@@ -74,7 +74,9 @@ async def run_script(
     if ran.conflict or ran.timed_out or ran.needs_ms:
         raise Conflict(to_text(ran.reason), reason="conflict" if ran.conflict else None)
     if ran.kind in _FAILURES:
-        raise ScriptError(to_text(ran.reason), reason=REASONS.get(ran.cause))
+        error = ScriptError(to_text(ran.reason), reason=REASONS.get(ran.cause))
+        error.thrown = to_text(ran.thrown) if ran.has_thrown else None
+        raise error
     if ran.forgotten:
         raise UnknownOutcome(
             "the script has taken effect, but its reply was lost, and its result was too large or "

@@ -25,6 +25,7 @@ std::string write(const ScriptEnd& end, bool forgotten) {
             static_cast<uint64_t>(item.modified_ms), item.value.has_value()));
       }
     const auto reason = bytes_in(builder, outcome.reason);
+    const auto thrown = bytes_in(builder, outcome.thrown.value_or(""));
     const auto all_values = values.empty() ? 0 : builder.CreateVector(values);
     const Reason cause = end.is_syntax_error                      ? Reason::kSyntax
                          : outcome.cause == Reason::kQuota        ? Reason::kQuota
@@ -33,7 +34,7 @@ std::string write(const ScriptEnd& end, bool forgotten) {
     return scripts::CreateRan(builder, static_cast<uint8_t>(outcome.kind), reason, all_values, 0,
                               end.conflict, end.age.value(), forgotten,
                               /*text=*/0, end.timed_out, outcome.needs_ms,
-                              static_cast<uint8_t>(cause));
+                              static_cast<uint8_t>(cause), thrown, outcome.thrown.has_value());
   });
 }
 

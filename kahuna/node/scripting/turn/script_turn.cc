@@ -82,6 +82,7 @@ class TurnStore final : public script::Store {
   }
   Result<std::vector<Listed>> bucket(bool, const std::string& bucket, const Past& past,
                                      size_t bytes) override {
+    if (past.limit != 0) return too_long();  // only an attempt validates a part of a bucket
     if (records_reads_ && (past.as_of_ms != 0 || ++ranges_ > kRangesMax)) return too_long();
     if (past.as_of_ms != 0) return fail(ErrorCode::kInvalid, "Ephemeral keys have no snapshots");
     const partition::PositionRange range{partition::position_in(bucket, bucket + "/"),
