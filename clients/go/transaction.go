@@ -34,6 +34,7 @@ type Transaction struct {
 	retry  *pb.Retry
 	commit pb.CommitRequest
 	writes map[string]*Step
+	taken  map[string]int64 // numbers of gapless sequences
 	failed error // of a read, or of a write's options
 
 	hasEnded bool
@@ -107,7 +108,7 @@ func (c *Client) Transact(ctx context.Context, body func(*Transaction) error, op
 	var reserved []byte
 	var conflict error
 	for conflicts := 1; ; conflicts++ {
-		t := &Transaction{limit: limit, client: c, retry: retry, writes: map[string]*Step{}}
+		t := &Transaction{limit: limit, client: c, retry: retry, writes: map[string]*Step{}, taken: map[string]int64{}}
 		applied(&t.commit, options)
 		isConflict, err := t.run(body, reserved)
 		if conflict != nil && errors.Is(err, ErrUnavailable) && (limit.cause() != nil || ReasonOf(err) == ReasonQueueTimeout) {
@@ -118,13 +119,13 @@ func (c *Client) Transact(ctx context.Context, body func(*Transaction) error, op
 		}
 		conflict = err
 		if len(t.commit.States) > 0 {
-			retry = &pb.Retry{States: t.commit.States, ReadOnly: len(t.writes) == 0}
-			retry.WrittenKeys = slices.Sorted(maps.Keys(t.writes))
+			retry = &pb.Retry{States: t.commit.States, WrittenKeys: t.writtenKeys()}
+			retry.ReadOnly = len(retry.WrittenKeys) == 0
 			if reserved = nil; t.keys+len(t.writes) > smallKeys {
 				reserved = t.base
 			}
 		}
-		if !t.queues && !t.hasExplicitLocks || len(t.writes) == 0 || conflicts > immediateRetries {
+		if !t.queues && !t.hasExplicitLocks || len(t.writes)+len(t.taken) == 0 || conflicts > immediateRetries {
 			bounded, cancel := limit.context()
 			pause(bounded, min(conflicts, 6))
 			cancel()
@@ -231,7 +232,7 @@ func (t *Transaction) end() error {
 	if t.commit.ReadOnly && len(t.writes) > 0 {
 		return errReadOnly
 	}
-	t.commit.Writes = t.steps()
+	t.commit.Writes, t.commit.TakenNumbers = t.steps(), t.takenNumbers()
 	ctx, cancel := t.grow(extraTime(&t.commit))
 	defer cancel()
 	needsCommit := func(step *Step) bool { return keepsTTL(step) || step.GetPut() != nil && step.GetPut().Lease != nil }
@@ -262,6 +263,11 @@ func (t *Transaction) steps() (steps []*Step) {
 // read replaces the last state with the new one. Each chain of reads begins again at a short
 // state, so that requests do not grow with the transaction.
 func (t *Transaction) read(request *pb.ReadRequest) ([]*pb.Entry, error) {
+	reply, err := t.send(request)
+	return reply.GetEntries(), err
+}
+
+func (t *Transaction) send(request *pb.ReadRequest) (*pb.ReadResponse, error) {
 	if t.hasEnded {
 		return nil, fmt.Errorf("%w: the transaction has ended; use it only inside its function", ErrInvalid)
 	}
@@ -306,7 +312,7 @@ func (t *Transaction) read(request *pb.ReadRequest) ([]*pb.Entry, error) {
 	t.hasExplicitLocks = reply.HasExplicitLocks
 	deadline, _ := ctx.Deadline()
 	t.locks.update(t.commit.States, reply, deadline)
-	return reply.Entries, nil
+	return reply, nil
 }
 
 func keepsTTL(step *Step) bool { return step.GetPut().GetKeepTtl() }

@@ -147,6 +147,17 @@ class Attempt {
   // Keys directly inside `bucket`, ascending. The bucket "a/" means "a", unless it has keys such as "a//1".
   void scan(std::string_view bucket, ScanOptions options,
             Callback<void(Result<std::vector<Item>>)> done);
+  // Adds to the key's integer, or to 0, and returns the sum. The key keeps its expiry.
+  void add(std::string_view key, int64_t amount, Callback<void(Result<int64_t>)> done);
+  // Takes a number. That of a gapless sequence commits or aborts with the transaction. kNotFound: there is no such sequence.
+  void next(std::string_view sequence, Callback<void(Result<int64_t>)> done);
+  // The same for a caller that counts the numbers: it has `earlier` ones, and passes all to take_numbers().
+  struct Number {
+    int64_t value = 0;
+    bool needs_commit = false;
+  };
+  void peek_number(std::string_view sequence, uint64_t earlier,
+                   Callback<void(Result<Number>)> done);
   // Makes writers and other lock requests wait; a shared lock blocks only writers and exclusive
   // locks. An older transaction takes the locks of younger ones, and never waits for them. Later
   // reads are as new as the lock, so CTX1 of client/transactions.h holds from one lock to the next.
@@ -242,6 +253,8 @@ class Attempt {
   Result<> lock(Suspend s, std::string_view key, LockMode how = LockMode::kExclusive);
   Result<> lock_bucket(Suspend s, std::string_view bucket, std::string_view from,
                        std::string_view to, LockMode how = LockMode::kExclusive);
+  Result<int64_t> add(Suspend s, std::string_view key, int64_t amount);
+  Result<int64_t> next(Suspend s, std::string_view sequence);
   Result<Seen> look(Suspend s, std::string_view key);
   // These two read the names with a prefix, in all partitions, and the commit validates that the same
   // names exist. They ignore the attempt's writes, and return a keys::Listing. They need a snapshot,

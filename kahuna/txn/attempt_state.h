@@ -96,6 +96,11 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   // A transaction in one bucket takes no keys of others.
   Result<> check_bucket(std::string_view key) const;
   void look(const std::string& key, Callback<void(Result<Seen>)> done);
+  // attempt_numbers.cc. `earlier` counts the attempt's numbers, which may grow during a request.
+  void peek_number(const std::string& key, std::function<uint64_t()> earlier,
+                   Callback<void(Result<Number>)> done);
+  void read_number(const std::string& key, std::function<uint64_t()> earlier,
+                   Callback<void(Result<Number>)> done);
   // Sends a read of the snapshot. The first one obtains the timestamp, and others wait for it.
   void ask(Request request, Callback<void(Result<Reply>)> done);
   // Whether a reply with that due mark shows a key that must be absent (due_keys.h).

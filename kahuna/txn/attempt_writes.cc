@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/partition/format/sequence.h"
 #include "runtime/check.h"
 
 namespace kahuna::txn {
@@ -61,12 +62,15 @@ void AttemptWrites::add_keeping_expiry(std::string_view key, std::string_view va
 }
 
 void AttemptWrites::add_taken(std::string_view key, uint64_t count) {
-  if (const auto before = last_.find(key);
-      before != last_.end() && before->second.keeps == Keeps::kTaken) {
-    count += std::stoull(before->second.value.value_or("0"));
-    before->second.unit = unit_;
-  }
+  count += taken(key);
+  if (const auto before = last_.find(key); before != last_.end()) before->second.unit = unit_;
   add(key, {.value = std::to_string(count), .keeps = Keeps::kTaken});
+}
+
+uint64_t AttemptWrites::taken(std::string_view key) const {
+  const auto found = last_.find(key);
+  if (found == last_.end() || found->second.keeps != Keeps::kTaken) return 0;
+  return partition::count_taken(found->second.value.value_or(""));
 }
 
 void AttemptWrites::set_events(std::string_view key, std::string events) {

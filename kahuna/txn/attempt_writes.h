@@ -54,6 +54,7 @@ class AttemptWrites {
   void add_keeping_expiry(std::string_view key, std::string_view value);
   // All numbers of one sequence are one write, despite keep().
   void add_taken(std::string_view key, uint64_t count);
+  uint64_t taken(std::string_view key) const;
   // The key must have been written.
   void set_events(std::string_view key, std::string events);
   void keep() { ++unit_; }

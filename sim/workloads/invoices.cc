@@ -1,4 +1,4 @@
-// Scripts number invoices from a gapless sequence, and some of them throw. The stored invoices of
+// Scripts and transactions number invoices from a gapless sequence, and some of them fail. The stored invoices of
 // a series must be exactly 1 to N in every snapshot, and each must belong to one script.
 #include <fmt/core.h>
 
@@ -10,7 +10,9 @@
 
 #include "kahuna/client/scripts.h"
 #include "kahuna/client/sequences.h"
+#include "kahuna/client/transactions.h"
 #include "kahuna/partition/format/position.h"
+#include "runtime/fiber.h"
 #include "runtime/levels.h"
 #include "sim/workloads/anomaly.h"
 #include "sim/workloads/native_families.h"
@@ -65,6 +67,10 @@ class InvoicesGenerator final : public Generator {
       op.argument = draws.chance(1, 4) ? 2 : 1;
       const bool declines = draws.chance(1, 5) && commits_numbers();
       const OperationNumber number = issuer_.begin(op);
+      if (created_.contains(series) && draws.chance(1, 4)) {
+        transact(series, number, op.argument, declines);
+        continue;
+      }
       client::Script script{.text = std::string(kInvoiceScripts.at(draws.below(5) / 2)),
                             .parameters = {{"@series", series},
                                            {"@total", series + "-total"},
@@ -79,7 +85,28 @@ class InvoicesGenerator final : public Generator {
     audit(std::string(series), kNoArrival, std::move(done));
   }
 
+  void release_client() override { fibers_.cancel_all(); }
+
  private:
+  void transact(const std::string& series, OperationNumber number, int64_t count, bool declines) {
+    const bool locks = issuer_.draws().chance(1, 4);
+    fibers_.spawn("invoice", [=, this](Suspend s) {
+      int64_t last = 0;
+      const auto body = [&](Suspend its, client::Transaction& txn) -> Result<> {
+        for (int64_t i = 0; i < count; ++i) {
+          ASSIGN_OR_RETURN(last, txn.next(its, series));
+          txn.put(fmt::format("{}/{}", series, last), std::to_string(number));
+        }
+        RETURN_IF_ERROR(txn.add(its, series + "-total", count));
+        return declines ? fail(ErrorCode::kInvalid, "declined") : Result<>();
+      };
+      const auto ended = client::run(s, issuer_.host(), issuer_.client(), {.locks = locks}, body);
+      if (ended) return issuer_.end(number, {.done = true, .value = last});
+      if (ended.error().text == "declined") return issuer_.end(number, Reply());
+      issuer_.fail(number, ended.error());
+    });
+  }
+
   bool commits_numbers() const { return !issuer_.state().workload.may_lack(kTakenNumbersLevel); }
 
   void audit(const std::string& series, uint64_t arrival, Issuer::Done done) {
@@ -124,6 +151,8 @@ class InvoicesGenerator final : public Generator {
   }
 
   std::set<std::string> created_;
+  Fibers fibers_{*issuer_.host().clock,
+                 *issuer_.host().scheduler};  // the last member, since its fibers use the others
 };
 
 // The invoices that a reply proves to exist.

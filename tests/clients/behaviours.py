@@ -135,7 +135,23 @@ def a_script_computes_its_key(do, _):
     do.expect(("script", "let id = next '~orders' set ('~order/' + to_string(id)) 'tea' return id"), 1)
     do.expect("get ~order/1", "tea")
     do.expect(("script", "set '~order/1' 'jam' throw 'no'"), "failed")
+    do.expect(("thrown", "throw 'sold' + '-out'"), "sold-out")
     do.expect("get ~order/1", "tea")
+
+
+def numbers_commit_with_their_transaction(do, other):
+    def work(client):
+        for _ in range(10):
+            client("bill", "~bills", "~billed", "pay")
+            client.expect("bill ~bills ~billed decline", "declined")
+
+    do.expect("bill ~bills ~billed pay", "none")
+    do.expect("sequence ~bills", "ok")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        for each in [pool.submit(work, do), pool.submit(work, other)]:
+            each.result()
+    do.expect("bill ~bills ~billed pay", "41,42,42")
+    do.expect("next ~bills", 43)
 
 
 def a_watch_sees_what_follows_its_start(do, other):
@@ -155,6 +171,7 @@ BEHAVIOURS = [
     a_semaphore_has_its_limit,
     transactions_retry_and_see_one_instant,
     a_script_computes_its_key,
+    numbers_commit_with_their_transaction,
     a_watch_sees_what_follows_its_start,
 ]
 

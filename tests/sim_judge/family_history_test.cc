@@ -30,7 +30,8 @@ TEST(FamilyHistory, ReadsBackEveryFamily) {
   options.seed = 1;
   options.faults = "off";
   options.workload =
-      "backups,counters,ephemerals,expiry,leases,listings,locks,models,sequences,snapshots,usage,"
+      "backups,counters,ephemerals,expiry,invoices,leases,listings,locks,models,sequences,"
+      "snapshots,usage,"
       "watches";
   options.pins = {{"time", "5s"},
                   {"rate", "100"},
@@ -52,7 +53,7 @@ TEST(FamilyHistory, ReadsBackEveryFamily) {
     ASSERT_EQ(again.argument, op.argument) << written.describe(i);
     ASSERT_EQ(again.reply.value, op.reply.value) << written.describe(i);
   }
-  EXPECT_GE(seen.size(), 12U);
+  EXPECT_GE(seen.size(), 13U);
   EXPECT_EQ(read->pages().size(), written.pages().size());
 }
 

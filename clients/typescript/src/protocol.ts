@@ -65,6 +65,7 @@ export enum Keeps {
   Nothing = 0,
   Expiry = 1,
   NewLease = 6,
+  Taken = 7,
 }
 
 /** The result of a read that may queue, as in kahuna/txn/queued.h. */

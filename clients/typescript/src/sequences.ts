@@ -1,7 +1,7 @@
 // Sequences of 64-bit numbers.
 import type { AbortOptions } from './aborts';
-import { Dispatcher, senderFor } from './dispatcher';
-import { NotFound } from './errors';
+import { Call, Dispatcher, senderFor } from './dispatcher';
+import { InvalidRequest, NotFound, Unavailable, UnknownOutcome } from './errors';
 import { withJson } from './json';
 import { Kind, Outcome } from './protocol';
 import * as schema from './schema';
@@ -82,11 +82,45 @@ export class Sequence {
   async #use(kind: Kind, options: AbortOptions, body: Buffer): Promise<Buffer> {
     const response = await this.#call(kind, options, body);
     if (response.outcome === Outcome.Done) return response.body;
-    throw new NotFound(`there is no sequence '${this.name}'; call create() first`);
+    throw noSequence(this.name);
   }
 
   #call(kind: Kind, options: AbortOptions, body?: Buffer): Promise<schema.Response> {
-    const key = Buffer.concat([toBytes('__kahuna:~seq:'), toBytes(this.name)]);
-    return senderFor(this.#dispatcher, options).call({ kind, key, body });
+    return senderFor(this.#dispatcher, options).call({ kind, key: sequenceKey(this.name), body });
   }
+}
+
+/** @internal */
+export function sequenceKey(name: string): Buffer {
+  return Buffer.concat([toBytes('__kahuna:~seq:'), toBytes(name)]);
+}
+
+/** @internal */
+export function noSequence(name: string): NotFound {
+  return new NotFound(`there is no sequence '${name}'; call create() first`);
+}
+
+/** @internal For a transaction. Undefined: the sequence is gapless, so the commit takes the number. */
+export async function nextUnlessGapless(call: Call, name: string): Promise<bigint | undefined> {
+  const body = schema.Next.encode({ count: 1n, unlessGapless: true });
+  const request = { kind: Kind.SequenceNext, key: sequenceKey(name), body };
+  const response = await call(request).catch((cause: unknown) => {
+    // The transaction itself has changed nothing.
+    if (!(cause instanceof UnknownOutcome)) throw cause;
+    throw new Unavailable(`the sequence '${name}' gave no number in time`, { cause });
+  });
+  if (response.outcome === Outcome.Done) return schema.Values.decode(response.body).first;
+  if (response.body.toString() !== 'gapless') throw noSequence(name);
+  return undefined;
+}
+
+/** @internal The number that a sequence gives once so many others were taken. */
+export function numberAfter(record: Buffer, taken: bigint): bigint {
+  const { next, increment, min, max, cycle, exhausted } = schema.Sequence.decode(record);
+  const [first, end] = increment > 0n ? [min, max] : [max, min];
+  const left = exhausted ? 0n : (end - next) / increment + 1n;
+  if (taken < left) return next + taken * increment;
+  if (!cycle)
+    throw new InvalidRequest('the sequence has no more values', { reason: 'sequence-exhausted' });
+  return first + ((taken - left) % ((end - first) / increment + 1n)) * increment;
 }

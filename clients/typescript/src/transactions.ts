@@ -19,6 +19,7 @@ import { idOf, positionIn, positionOf, SLASH } from './positions';
 import { FRESH, Keeps, Kind, LATEST, Outcome, Queued } from './protocol';
 import { Renewal } from './renewal';
 import * as schema from './schema';
+import { nextUnlessGapless, noSequence, sequenceKey } from './sequences';
 import { EMPTY } from './tables';
 import { Commit, ENTRY_KEYS_MAX, extraMsFor, KEYS_MAX, tooLarge } from './uploads';
 import { checkOptions, Entry, integer, Integer, toBytes, toText, Value } from './values';
@@ -297,6 +298,26 @@ export class Transaction {
   /** Deletes the key at the commit. */
   delete(key: string): void {
     this.#writes.add(this.#nameTo('write', key), { deletes: true });
+  }
+
+  /** Adds to the key's integer, or to 0, and returns the sum. The key keeps its expiry. */
+  async add(key: string, amount: number | bigint = 1): Promise<bigint> {
+    const [name, added] = [this.#nameTo('write', key), integer('amount', amount)];
+    const stored = this.#writes.has(toText(name)) ? undefined : await this.#stored(name);
+    return this.#writes.addTo(name, stored, added);
+  }
+
+  /** Takes a number. That of a gapless sequence commits or aborts with the transaction. */
+  async next(sequence: string): Promise<bigint> {
+    this.#nameTo('take a number of', sequence);
+    const key = sequenceKey(sequence);
+    if (!this.#writes.has(toText(key))) {
+      const number = await nextUnlessGapless(this.#call, sequence);
+      if (number !== undefined) return number;
+    }
+    const record = await this.look(key);
+    if (record.outcome !== Outcome.Found) throw noSequence(sequence);
+    return this.#writes.takeNumber(key, record.value);
   }
 
   /**

@@ -5,6 +5,7 @@ import { attach, keyOfLease, Lease } from './leases';
 import { bucketOf } from './positions';
 import { Keeps } from './protocol';
 import type { Write } from './schema';
+import { numberAfter } from './sequences';
 import { EMPTY } from './tables';
 import { tooLarge } from './uploads';
 import { checkExpiry, Entry, leaseName, toBytes, toText, ttl } from './values';
@@ -60,6 +61,28 @@ export class WriteSet extends Map<string, Write> {
       importEpoch: 0n,
       ...fields,
     });
+  }
+
+  /** `stored` counts unless the key has been written. */
+  addTo(key: Buffer, stored: Entry | undefined, amount: bigint): bigint {
+    const own = this.get(toText(key));
+    const text = (own ? (own.deletes ? undefined : toText(own.value)) : stored?.text) ?? '0';
+    const fits = (number: bigint) => BigInt.asIntN(64, number) === number;
+    if (!/^(0|-?[1-9]\d{0,18})$/.test(text) || !fits(BigInt(text)))
+      throw new InvalidRequest(`the value of '${toText(key)}' is not an integer of 64 bits`);
+    const sum = BigInt(text) + amount;
+    if (!fits(sum)) throw new InvalidRequest('the sum would not fit into 64 bits');
+    this.put(key, toBytes(String(sum)), { keepTtl: true });
+    return sum;
+  }
+
+  /** `key` and `record` are those of a sequence. */
+  takeNumber(key: Buffer, record: Buffer): bigint {
+    const own = this.get(toText(key));
+    const taken = own ? BigInt(toText(own.value)) : 0n;
+    const number = numberAfter(record, taken);
+    this.add(key, { value: toBytes(String(taken + 1n)), keeps: Keeps.Taken });
+    return number;
   }
 
   within(bucket: Buffer, low: Buffer, high: Buffer): Write[] {

@@ -126,6 +126,28 @@ Result<> read_range(Call& call, txn::Attempt& attempt, const Input& range) {
   return {};
 }
 
+Result<> read_number(Call& call, txn::Attempt& attempt, const Input& next) {
+  RETURN_IF_ERROR(next.bounded("count", 0));
+  ASSIGN_OR_RETURN(const auto number, await<Result<txn::Attempt::Number>>(call.s, [&](auto done) {
+                     attempt.peek_number(next.bytes("sequence"), uint64_t(next.number("count")),
+                                         std::move(done));
+                   }));
+  call.out.number("number", number.value).flag("number_needs_commit", number.needs_commit);
+  return {};
+}
+
+Result<> add_taken_numbers(Call& call, txn::Attempt& attempt) {
+  const txn::ReadSet reads = call.in.has("taken_numbers") ? attempt.read_set() : txn::ReadSet();
+  for (const Input& taken : call.in.messages("taken_numbers")) {
+    RETURN_IF_ERROR(taken.bounded("count", 1));
+    const std::string key = std::string(partition::kSequencePrefix) + taken.text("sequence");
+    if (!reads.ranges.contains({partition::position_of(key), {}}))
+      return fail(ErrorCode::kInvalid, "taken_numbers names a sequence that no state has read");
+    attempt.take_numbers(key, uint64_t(taken.number("count")));
+  }
+  return {};
+}
+
 // Adds the entries to the response, and the reads to `state`.
 Result<> read_entries(Call& call, TransactionState& state, bool queues) {
   // A failed read keeps the reservation, since its client may continue with a shorter one.
@@ -142,6 +164,7 @@ Result<> read_entries(Call& call, TransactionState& state, bool queues) {
   attempt.adopt(state.reads);
   Result<> read = read_keys(call, attempt, call.in.all("keys"));
   if (read && call.in.has("range")) read = read_range(call, attempt, call.in.message("range"));
+  if (read && call.in.has("next")) read = read_number(call, attempt, call.in.message("next"));
   state.age = attempt.age();
   if (read) {
     state.reads = attempt.read_set();
@@ -182,7 +205,7 @@ std::unexpected<Failure> refuse_read_only() {
 
 Outcome read_in_transaction(Call& call) {
   const Input& in = call.in;
-  if (in.all("keys").empty() && !in.has("range") && !in.has("take_locks"))
+  if (in.all("keys").empty() && !in.has("range") && !in.has("take_locks") && !in.has("next"))
     return refuse(Code::kInvalidArgument, "the read names no keys and no range");
   if (in.all("keys").size() > txn::kKeysMax)
     return refuse(Code::kInvalidArgument,
@@ -275,10 +298,15 @@ Outcome explain_conflict(Call& call, const Fences& fences, const std::string& wh
                 Reason::kConflict);
 }
 
+bool has_writes(const Input& commit) {
+  return commit.has("writes") || commit.has("taken_numbers");
+}
+
 // `conflict` is that of TransactionState.
 Outcome commit_attempt(Call& call, txn::Attempt& attempt, std::string_view conflict) {
-  const bool writes = call.in.has("writes");
+  const bool writes = has_writes(call.in);
   if (Outcome added = add_writes(call, attempt); !added) return added;
+  RETURN_IF_ERROR(add_taken_numbers(call, attempt));
   ASSIGN_OR_RETURN(const Fences fences, require_fences(call, attempt));
   call.drop_request();
   if (!conflict.empty() && writes)
@@ -306,8 +334,8 @@ Outcome commit(Call& call) {
   txn::Attempt attempt =
       resume_to_end(call, std::move(state), txn::Isolation(in.number("isolation")));
   if (in.flag("locks") && !has_locks) attempt.took_lock(/*session=*/0);
-  Outcome outcome = may_write || !in.has("writes") ? commit_attempt(call, attempt, conflict)
-                                                   : Outcome(refuse_read_only());
+  Outcome outcome = may_write || !has_writes(in) ? commit_attempt(call, attempt, conflict)
+                                                 : Outcome(refuse_read_only());
   // The commit has released the locks where it wrote.
   if (outcome)
     std::erase_if(locks, [&](const auto& lock) {

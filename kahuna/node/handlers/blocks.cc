@@ -99,8 +99,9 @@ void Blocks::confirmed(Waiting&& waiting, const Response& record) {
   if (record.answer != Answer::kFound) return reserve_for(std::move(waiting));
   const auto state = partition::read_sequence(record.value);
   if (!state || state->gapless || state->is_unconfirmed || is_short(*state)) waiting.count = 0;
-  if (const auto wanted = next_in(waiting.request);
-      wanted && wanted->unless_gapless && state && state->gapless)
+  if (const auto wanted = next_in(waiting.request); wanted && wanted->unless_gapless && state &&
+                                                    state->gapless && !state->is_unconfirmed &&
+                                                    service_.view().level() >= kTakenNumbersLevel)
     return waiting.done({.answer = Answer::kNotSet, .body = std::string(partition::kGaplessBody)});
   const std::string name = waiting.request.command.key;
   if (waiting.count == 0 && !blocks_.contains(name)) return reserve_for(std::move(waiting));

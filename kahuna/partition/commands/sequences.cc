@@ -259,14 +259,14 @@ Result<Reply> apply_sequence_next(const CommandView& command, Change& change) {
     }
   }
   SequenceState state = read_sequence(sequence.value).value_or(SequenceState());
+  if (state.is_unconfirmed && !state.exhausted)
+    return unfit(sequence, unconfirmed_text(command.key, state.next));
   // An alteration may have overtaken the request for a block.
   if (state.gapless && (next.as_many || next.unless_gapless) &&
       change.level() >= kTakenNumbersLevel)
     return Reply{.outcome = Outcome::kNotSet,
                  .revision = sequence.revision,
                  .body = std::string(kGaplessBody)};
-  if (state.is_unconfirmed && !state.exhausted)
-    return unfit(sequence, unconfirmed_text(command.key, state.next));
   const auto values = take(state, next.count, next.as_many);
   if (!values) return unfit(sequence, kSequenceExhaustedText);
   const std::string body = write_values(*values);

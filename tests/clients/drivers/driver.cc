@@ -51,6 +51,7 @@ class Driver {
         {"fenced", &Driver::fenced},    {"transfer", &Driver::transfer},
         {"sum", &Driver::sum},          {"sequence", &Driver::sequence},
         {"next", &Driver::next},        {"script", &Driver::script},
+        {"bill", &Driver::bill},        {"thrown", &Driver::thrown},
         {"watch", &Driver::watch},      {"event", &Driver::event}};
     return (this->*commands.at(w[0]))(w);
   }
@@ -152,6 +153,25 @@ class Driver {
     };
     RETURN_IF_ERROR(client::run(s_, host_, client_, {.timeout = kTimeout}, body));
     return "ok";
+  }
+  Answer bill(const Words& w) {
+    std::string numbers;
+    const auto body = [&](Suspend s, Transaction& t) -> Result<> {
+      ASSIGN_OR_RETURN(const int64_t first, t.next(s, w[1]));
+      ASSIGN_OR_RETURN(const int64_t second, t.next(s, w[1]));
+      RETURN_IF_ERROR(t.add(s, w[2], 1));
+      ASSIGN_OR_RETURN(const int64_t sum, t.add(s, w[2], 1));
+      if (w[3] == "decline") return fail(ErrorCode::kInvalid, "declined");
+      numbers = std::to_string(first) + "," + std::to_string(second) + "," + std::to_string(sum);
+      return {};
+    };
+    const auto billed = client::run(s_, host_, client_, {.timeout = kTimeout}, body);
+    if (billed) return numbers;
+    return billed.error().code == ErrorCode::kNotFound ? "none" : billed.error().text;
+  }
+  Answer thrown(const Words& w) {
+    ASSIGN_OR_RETURN(const auto outcome, execute({.text = w[1]}));
+    return outcome.thrown.value_or("nothing");
   }
   Answer sum(const Words& w) {
     int64_t total = 0;

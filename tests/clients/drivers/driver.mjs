@@ -48,6 +48,20 @@ const commands = {
       },
       { timeoutMs },
     ),
+  async bill(sequence, counter, card) {
+    const declined = new Error('declined');
+    const body = async (txn) => {
+      const numbers = await Promise.all([txn.next(sequence), txn.next(sequence)]);
+      const sums = await Promise.all([txn.add(counter), txn.add(counter)]);
+      if (card === 'decline') throw declined;
+      return [...numbers.toSorted((a, b) => Number(a - b)), Math.max(...sums.map(Number))].join();
+    };
+    return db.transaction(body, { timeoutMs }).catch((error) => {
+      if (error !== declined) throw error;
+      return 'declined';
+    });
+  },
+  thrown: (text) => db.run(text, {}, { timeoutMs }).catch((error) => error.thrown),
   sum: (...buckets) =>
     db.transaction(
       async (txn) => {

@@ -99,6 +99,26 @@ class Driver:
 
         return self.transaction(body)
 
+    async def bill(self, sequence, counter, card):
+        async def body(txn):
+            numbers = [await result(txn.next(sequence)), await result(txn.next(sequence))]
+            await result(txn.add(counter))
+            numbers.append(await result(txn.add(counter)))
+            if card == "decline":
+                raise PermissionError
+            return ",".join(map(str, numbers))
+
+        try:
+            return await self.transaction(body)
+        except PermissionError:
+            return "declined"
+
+    async def thrown(self, text):
+        try:
+            return await self.script(text)
+        except kahuna.ScriptError as error:
+            return error.thrown
+
     def sum(self, *buckets):
         async def body(txn):
             return sum([int(entry.text) for bucket in buckets for entry in await result(txn.scan(bucket))])

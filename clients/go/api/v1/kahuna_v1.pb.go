@@ -128,7 +128,7 @@ func (x Condition_Relation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Condition_Relation.Descriptor instead.
 func (Condition_Relation) EnumDescriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{47, 0}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{48, 0}
 }
 
 type CommitRequest_Isolation int32
@@ -175,7 +175,7 @@ func (x CommitRequest_Isolation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CommitRequest_Isolation.Descriptor instead.
 func (CommitRequest_Isolation) EnumDescriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{61, 0}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{63, 0}
 }
 
 type Entry struct {
@@ -1870,6 +1870,8 @@ type AcquireRequest struct {
 	Shared bool `protobuf:"varint,5,opt,name=shared,proto3" json:"shared,omitempty"`
 	// Describes the holder to others, in up to 256 bytes.
 	About string `protobuf:"bytes,6,opt,name=about,proto3" json:"about,omitempty"`
+	// A semaphore: the lock is shared by so many holders at most, up to 1,000. All give the same limit. 0: none.
+	Limit int64 `protobuf:"varint,7,opt,name=limit,proto3" json:"limit,omitempty"`
 	// The lock lives in memory. Two owners may hold it after its partition's leader has died.
 	Ephemeral     bool   `protobuf:"varint,14,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`
 	RequestId     string `protobuf:"bytes,15,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
@@ -1947,6 +1949,13 @@ func (x *AcquireRequest) GetAbout() string {
 		return x.About
 	}
 	return ""
+}
+
+func (x *AcquireRequest) GetLimit() int64 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
 }
 
 func (x *AcquireRequest) GetEphemeral() bool {
@@ -2232,12 +2241,14 @@ func (x *ReleaseResponse) GetWatermark() int64 {
 }
 
 type Holder struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Owner         string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
-	About         string                 `protobuf:"bytes,2,opt,name=about,proto3" json:"about,omitempty"`
-	Token         int64                  `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
-	Shared        bool                   `protobuf:"varint,4,opt,name=shared,proto3" json:"shared,omitempty"`
-	TtlMs         int64                  `protobuf:"varint,5,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Owner  string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
+	About  string                 `protobuf:"bytes,2,opt,name=about,proto3" json:"about,omitempty"`
+	Token  int64                  `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
+	Shared bool                   `protobuf:"varint,4,opt,name=shared,proto3" json:"shared,omitempty"`
+	TtlMs  int64                  `protobuf:"varint,5,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	// Of a semaphore; 0: none.
+	Limit         int64 `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2307,20 +2318,81 @@ func (x *Holder) GetTtlMs() int64 {
 	return 0
 }
 
+func (x *Holder) GetLimit() int64 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+type LockWaiter struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	About         string                 `protobuf:"bytes,1,opt,name=about,proto3" json:"about,omitempty"`
+	Shared        bool                   `protobuf:"varint,2,opt,name=shared,proto3" json:"shared,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LockWaiter) Reset() {
+	*x = LockWaiter{}
+	mi := &file_kahuna_v1_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LockWaiter) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LockWaiter) ProtoMessage() {}
+
+func (x *LockWaiter) ProtoReflect() protoreflect.Message {
+	mi := &file_kahuna_v1_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LockWaiter.ProtoReflect.Descriptor instead.
+func (*LockWaiter) Descriptor() ([]byte, []int) {
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *LockWaiter) GetAbout() string {
+	if x != nil {
+		return x.About
+	}
+	return ""
+}
+
+func (x *LockWaiter) GetShared() bool {
+	if x != nil {
+		return x.Shared
+	}
+	return false
+}
+
 type Lock struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// None: the lock is free.
 	Holders []*Holder `protobuf:"bytes,2,rep,name=holders,proto3" json:"holders,omitempty"`
 	// The number of requests in its queue.
-	Waiting       int64 `protobuf:"varint,3,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	Waiting int64 `protobuf:"varint,3,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	// The next one first.
+	Waiters       []*LockWaiter `protobuf:"bytes,4,rep,name=waiters,proto3" json:"waiters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_kahuna_v1_proto_msgTypes[29]
+	mi := &file_kahuna_v1_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2332,7 +2404,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[29]
+	mi := &file_kahuna_v1_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2345,7 +2417,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{29}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Lock) GetName() string {
@@ -2369,6 +2441,13 @@ func (x *Lock) GetWaiting() int64 {
 	return 0
 }
 
+func (x *Lock) GetWaiters() []*LockWaiter {
+	if x != nil {
+		return x.Waiters
+	}
+	return nil
+}
+
 type GetLockRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -2379,7 +2458,7 @@ type GetLockRequest struct {
 
 func (x *GetLockRequest) Reset() {
 	*x = GetLockRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[30]
+	mi := &file_kahuna_v1_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2391,7 +2470,7 @@ func (x *GetLockRequest) String() string {
 func (*GetLockRequest) ProtoMessage() {}
 
 func (x *GetLockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[30]
+	mi := &file_kahuna_v1_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2404,7 +2483,7 @@ func (x *GetLockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLockRequest.ProtoReflect.Descriptor instead.
 func (*GetLockRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{30}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *GetLockRequest) GetName() string {
@@ -2431,7 +2510,7 @@ type GetLockResponse struct {
 
 func (x *GetLockResponse) Reset() {
 	*x = GetLockResponse{}
-	mi := &file_kahuna_v1_proto_msgTypes[31]
+	mi := &file_kahuna_v1_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2443,7 +2522,7 @@ func (x *GetLockResponse) String() string {
 func (*GetLockResponse) ProtoMessage() {}
 
 func (x *GetLockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[31]
+	mi := &file_kahuna_v1_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2456,7 +2535,7 @@ func (x *GetLockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLockResponse.ProtoReflect.Descriptor instead.
 func (*GetLockResponse) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{31}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *GetLockResponse) GetLock() *Lock {
@@ -2484,7 +2563,7 @@ type ListLocksRequest struct {
 
 func (x *ListLocksRequest) Reset() {
 	*x = ListLocksRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[32]
+	mi := &file_kahuna_v1_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2496,7 +2575,7 @@ func (x *ListLocksRequest) String() string {
 func (*ListLocksRequest) ProtoMessage() {}
 
 func (x *ListLocksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[32]
+	mi := &file_kahuna_v1_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2509,7 +2588,7 @@ func (x *ListLocksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLocksRequest.ProtoReflect.Descriptor instead.
 func (*ListLocksRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{32}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListLocksRequest) GetPrefix() string {
@@ -2544,7 +2623,7 @@ type ListLocksResponse struct {
 
 func (x *ListLocksResponse) Reset() {
 	*x = ListLocksResponse{}
-	mi := &file_kahuna_v1_proto_msgTypes[33]
+	mi := &file_kahuna_v1_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2556,7 +2635,7 @@ func (x *ListLocksResponse) String() string {
 func (*ListLocksResponse) ProtoMessage() {}
 
 func (x *ListLocksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[33]
+	mi := &file_kahuna_v1_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2569,7 +2648,7 @@ func (x *ListLocksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLocksResponse.ProtoReflect.Descriptor instead.
 func (*ListLocksResponse) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{33}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ListLocksResponse) GetLocks() []*Lock {
@@ -2607,7 +2686,7 @@ type LeaderRequest struct {
 
 func (x *LeaderRequest) Reset() {
 	*x = LeaderRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[34]
+	mi := &file_kahuna_v1_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2619,7 +2698,7 @@ func (x *LeaderRequest) String() string {
 func (*LeaderRequest) ProtoMessage() {}
 
 func (x *LeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[34]
+	mi := &file_kahuna_v1_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2632,7 +2711,7 @@ func (x *LeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderRequest.ProtoReflect.Descriptor instead.
 func (*LeaderRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{34}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *LeaderRequest) GetName() string {
@@ -2674,7 +2753,7 @@ type LeaderResponse struct {
 
 func (x *LeaderResponse) Reset() {
 	*x = LeaderResponse{}
-	mi := &file_kahuna_v1_proto_msgTypes[35]
+	mi := &file_kahuna_v1_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2686,7 +2765,7 @@ func (x *LeaderResponse) String() string {
 func (*LeaderResponse) ProtoMessage() {}
 
 func (x *LeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[35]
+	mi := &file_kahuna_v1_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2699,7 +2778,7 @@ func (x *LeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderResponse.ProtoReflect.Descriptor instead.
 func (*LeaderResponse) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{35}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *LeaderResponse) GetLeader() *Holder {
@@ -2736,7 +2815,7 @@ type CreateSequenceRequest struct {
 
 func (x *CreateSequenceRequest) Reset() {
 	*x = CreateSequenceRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[36]
+	mi := &file_kahuna_v1_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2748,7 +2827,7 @@ func (x *CreateSequenceRequest) String() string {
 func (*CreateSequenceRequest) ProtoMessage() {}
 
 func (x *CreateSequenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[36]
+	mi := &file_kahuna_v1_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2761,7 +2840,7 @@ func (x *CreateSequenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSequenceRequest.ProtoReflect.Descriptor instead.
 func (*CreateSequenceRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{36}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CreateSequenceRequest) GetName() string {
@@ -2829,7 +2908,7 @@ type EmptyResponse struct {
 
 func (x *EmptyResponse) Reset() {
 	*x = EmptyResponse{}
-	mi := &file_kahuna_v1_proto_msgTypes[37]
+	mi := &file_kahuna_v1_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2841,7 +2920,7 @@ func (x *EmptyResponse) String() string {
 func (*EmptyResponse) ProtoMessage() {}
 
 func (x *EmptyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[37]
+	mi := &file_kahuna_v1_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2854,7 +2933,7 @@ func (x *EmptyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EmptyResponse.ProtoReflect.Descriptor instead.
 func (*EmptyResponse) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{37}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *EmptyResponse) GetWatermark() int64 {
@@ -2879,7 +2958,7 @@ type NextRequest struct {
 
 func (x *NextRequest) Reset() {
 	*x = NextRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[38]
+	mi := &file_kahuna_v1_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2891,7 +2970,7 @@ func (x *NextRequest) String() string {
 func (*NextRequest) ProtoMessage() {}
 
 func (x *NextRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[38]
+	mi := &file_kahuna_v1_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2904,7 +2983,7 @@ func (x *NextRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NextRequest.ProtoReflect.Descriptor instead.
 func (*NextRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{38}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *NextRequest) GetName() string {
@@ -2946,7 +3025,7 @@ type NextResponse struct {
 
 func (x *NextResponse) Reset() {
 	*x = NextResponse{}
-	mi := &file_kahuna_v1_proto_msgTypes[39]
+	mi := &file_kahuna_v1_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2958,7 +3037,7 @@ func (x *NextResponse) String() string {
 func (*NextResponse) ProtoMessage() {}
 
 func (x *NextResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[39]
+	mi := &file_kahuna_v1_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2971,7 +3050,7 @@ func (x *NextResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NextResponse.ProtoReflect.Descriptor instead.
 func (*NextResponse) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{39}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *NextResponse) GetFirst() int64 {
@@ -3004,7 +3083,7 @@ type GetSequenceRequest struct {
 
 func (x *GetSequenceRequest) Reset() {
 	*x = GetSequenceRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[40]
+	mi := &file_kahuna_v1_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3016,7 +3095,7 @@ func (x *GetSequenceRequest) String() string {
 func (*GetSequenceRequest) ProtoMessage() {}
 
 func (x *GetSequenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[40]
+	mi := &file_kahuna_v1_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3029,7 +3108,7 @@ func (x *GetSequenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSequenceRequest.ProtoReflect.Descriptor instead.
 func (*GetSequenceRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{40}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *GetSequenceRequest) GetName() string {
@@ -3056,7 +3135,7 @@ type GetSequenceResponse struct {
 
 func (x *GetSequenceResponse) Reset() {
 	*x = GetSequenceResponse{}
-	mi := &file_kahuna_v1_proto_msgTypes[41]
+	mi := &file_kahuna_v1_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3068,7 +3147,7 @@ func (x *GetSequenceResponse) String() string {
 func (*GetSequenceResponse) ProtoMessage() {}
 
 func (x *GetSequenceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[41]
+	mi := &file_kahuna_v1_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3081,7 +3160,7 @@ func (x *GetSequenceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSequenceResponse.ProtoReflect.Descriptor instead.
 func (*GetSequenceResponse) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{41}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *GetSequenceResponse) GetNext() int64 {
@@ -3156,7 +3235,7 @@ type AlterSequenceRequest struct {
 
 func (x *AlterSequenceRequest) Reset() {
 	*x = AlterSequenceRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[42]
+	mi := &file_kahuna_v1_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3168,7 +3247,7 @@ func (x *AlterSequenceRequest) String() string {
 func (*AlterSequenceRequest) ProtoMessage() {}
 
 func (x *AlterSequenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[42]
+	mi := &file_kahuna_v1_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3181,7 +3260,7 @@ func (x *AlterSequenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterSequenceRequest.ProtoReflect.Descriptor instead.
 func (*AlterSequenceRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{42}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *AlterSequenceRequest) GetName() string {
@@ -3250,7 +3329,7 @@ type DeleteSequenceRequest struct {
 
 func (x *DeleteSequenceRequest) Reset() {
 	*x = DeleteSequenceRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[43]
+	mi := &file_kahuna_v1_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3262,7 +3341,7 @@ func (x *DeleteSequenceRequest) String() string {
 func (*DeleteSequenceRequest) ProtoMessage() {}
 
 func (x *DeleteSequenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[43]
+	mi := &file_kahuna_v1_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3275,7 +3354,7 @@ func (x *DeleteSequenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSequenceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteSequenceRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{43}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DeleteSequenceRequest) GetName() string {
@@ -3302,7 +3381,7 @@ type ListSequencesRequest struct {
 
 func (x *ListSequencesRequest) Reset() {
 	*x = ListSequencesRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[44]
+	mi := &file_kahuna_v1_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3314,7 +3393,7 @@ func (x *ListSequencesRequest) String() string {
 func (*ListSequencesRequest) ProtoMessage() {}
 
 func (x *ListSequencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[44]
+	mi := &file_kahuna_v1_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3327,7 +3406,7 @@ func (x *ListSequencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSequencesRequest.ProtoReflect.Descriptor instead.
 func (*ListSequencesRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{44}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ListSequencesRequest) GetPrefix() string {
@@ -3355,7 +3434,7 @@ type ListSequencesResponse struct {
 
 func (x *ListSequencesResponse) Reset() {
 	*x = ListSequencesResponse{}
-	mi := &file_kahuna_v1_proto_msgTypes[45]
+	mi := &file_kahuna_v1_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3367,7 +3446,7 @@ func (x *ListSequencesResponse) String() string {
 func (*ListSequencesResponse) ProtoMessage() {}
 
 func (x *ListSequencesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[45]
+	mi := &file_kahuna_v1_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3380,7 +3459,7 @@ func (x *ListSequencesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSequencesResponse.ProtoReflect.Descriptor instead.
 func (*ListSequencesResponse) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{45}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ListSequencesResponse) GetNames() []string {
@@ -3416,7 +3495,7 @@ type Fence struct {
 
 func (x *Fence) Reset() {
 	*x = Fence{}
-	mi := &file_kahuna_v1_proto_msgTypes[46]
+	mi := &file_kahuna_v1_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3428,7 +3507,7 @@ func (x *Fence) String() string {
 func (*Fence) ProtoMessage() {}
 
 func (x *Fence) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[46]
+	mi := &file_kahuna_v1_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3441,7 +3520,7 @@ func (x *Fence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fence.ProtoReflect.Descriptor instead.
 func (*Fence) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{46}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Fence) GetLock() string {
@@ -3476,7 +3555,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_kahuna_v1_proto_msgTypes[47]
+	mi := &file_kahuna_v1_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3488,7 +3567,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[47]
+	mi := &file_kahuna_v1_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3501,7 +3580,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{47}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Condition) GetKey() string {
@@ -3607,7 +3686,7 @@ type PutStep struct {
 
 func (x *PutStep) Reset() {
 	*x = PutStep{}
-	mi := &file_kahuna_v1_proto_msgTypes[48]
+	mi := &file_kahuna_v1_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3619,7 +3698,7 @@ func (x *PutStep) String() string {
 func (*PutStep) ProtoMessage() {}
 
 func (x *PutStep) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[48]
+	mi := &file_kahuna_v1_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3632,7 +3711,7 @@ func (x *PutStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutStep.ProtoReflect.Descriptor instead.
 func (*PutStep) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{48}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *PutStep) GetKey() string {
@@ -3684,7 +3763,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_kahuna_v1_proto_msgTypes[49]
+	mi := &file_kahuna_v1_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3696,7 +3775,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[49]
+	mi := &file_kahuna_v1_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3709,7 +3788,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{49}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Step) GetStep() isStep_Step {
@@ -3782,7 +3861,7 @@ type StepResult struct {
 
 func (x *StepResult) Reset() {
 	*x = StepResult{}
-	mi := &file_kahuna_v1_proto_msgTypes[50]
+	mi := &file_kahuna_v1_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3794,7 +3873,7 @@ func (x *StepResult) String() string {
 func (*StepResult) ProtoMessage() {}
 
 func (x *StepResult) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[50]
+	mi := &file_kahuna_v1_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3807,7 +3886,7 @@ func (x *StepResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepResult.ProtoReflect.Descriptor instead.
 func (*StepResult) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{50}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *StepResult) GetFound() bool {
@@ -3839,7 +3918,7 @@ type RunRequest struct {
 
 func (x *RunRequest) Reset() {
 	*x = RunRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[51]
+	mi := &file_kahuna_v1_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3851,7 +3930,7 @@ func (x *RunRequest) String() string {
 func (*RunRequest) ProtoMessage() {}
 
 func (x *RunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[51]
+	mi := &file_kahuna_v1_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3864,7 +3943,7 @@ func (x *RunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunRequest.ProtoReflect.Descriptor instead.
 func (*RunRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{51}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RunRequest) GetConditions() []*Condition {
@@ -3920,7 +3999,7 @@ type RunResponse struct {
 
 func (x *RunResponse) Reset() {
 	*x = RunResponse{}
-	mi := &file_kahuna_v1_proto_msgTypes[52]
+	mi := &file_kahuna_v1_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3932,7 +4011,7 @@ func (x *RunResponse) String() string {
 func (*RunResponse) ProtoMessage() {}
 
 func (x *RunResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[52]
+	mi := &file_kahuna_v1_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3945,7 +4024,7 @@ func (x *RunResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunResponse.ProtoReflect.Descriptor instead.
 func (*RunResponse) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{52}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RunResponse) GetSucceeded() bool {
@@ -4000,7 +4079,7 @@ type Range struct {
 
 func (x *Range) Reset() {
 	*x = Range{}
-	mi := &file_kahuna_v1_proto_msgTypes[53]
+	mi := &file_kahuna_v1_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4012,7 +4091,7 @@ func (x *Range) String() string {
 func (*Range) ProtoMessage() {}
 
 func (x *Range) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[53]
+	mi := &file_kahuna_v1_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4025,7 +4104,7 @@ func (x *Range) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Range.ProtoReflect.Descriptor instead.
 func (*Range) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{53}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Range) GetBucket() string {
@@ -4071,7 +4150,7 @@ type Retry struct {
 
 func (x *Retry) Reset() {
 	*x = Retry{}
-	mi := &file_kahuna_v1_proto_msgTypes[54]
+	mi := &file_kahuna_v1_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4083,7 +4162,7 @@ func (x *Retry) String() string {
 func (*Retry) ProtoMessage() {}
 
 func (x *Retry) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[54]
+	mi := &file_kahuna_v1_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4096,7 +4175,7 @@ func (x *Retry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retry.ProtoReflect.Descriptor instead.
 func (*Retry) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{54}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Retry) GetStates() [][]byte {
@@ -4136,7 +4215,7 @@ type TransactionLock struct {
 
 func (x *TransactionLock) Reset() {
 	*x = TransactionLock{}
-	mi := &file_kahuna_v1_proto_msgTypes[55]
+	mi := &file_kahuna_v1_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4148,7 +4227,7 @@ func (x *TransactionLock) String() string {
 func (*TransactionLock) ProtoMessage() {}
 
 func (x *TransactionLock) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[55]
+	mi := &file_kahuna_v1_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4161,7 +4240,7 @@ func (x *TransactionLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionLock.ProtoReflect.Descriptor instead.
 func (*TransactionLock) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{55}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *TransactionLock) GetTarget() isTransactionLock_Target {
@@ -4229,14 +4308,16 @@ type ReadRequest struct {
 	// Takes these locks first. The request then needs no keys and no range.
 	TakeLocks []*TransactionLock `protobuf:"bytes,7,rep,name=take_locks,json=takeLocks,proto3" json:"take_locks,omitempty"`
 	// The transaction takes no locks, and cannot write. It is enough in the first read.
-	ReadOnly      bool `protobuf:"varint,8,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	ReadOnly bool `protobuf:"varint,8,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	// Takes a number. `count` is that of the earlier responses with number_needs_commit, for this sequence.
+	Next          *TakenNumbers `protobuf:"bytes,9,opt,name=next,proto3" json:"next,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReadRequest) Reset() {
 	*x = ReadRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[56]
+	mi := &file_kahuna_v1_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4248,7 +4329,7 @@ func (x *ReadRequest) String() string {
 func (*ReadRequest) ProtoMessage() {}
 
 func (x *ReadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[56]
+	mi := &file_kahuna_v1_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4261,7 +4342,7 @@ func (x *ReadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRequest.ProtoReflect.Descriptor instead.
 func (*ReadRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{56}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ReadRequest) GetState() []byte {
@@ -4320,6 +4401,65 @@ func (x *ReadRequest) GetReadOnly() bool {
 	return false
 }
 
+func (x *ReadRequest) GetNext() *TakenNumbers {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+type TakenNumbers struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Sequence      string                 `protobuf:"bytes,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	Count         int64                  `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TakenNumbers) Reset() {
+	*x = TakenNumbers{}
+	mi := &file_kahuna_v1_proto_msgTypes[58]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TakenNumbers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TakenNumbers) ProtoMessage() {}
+
+func (x *TakenNumbers) ProtoReflect() protoreflect.Message {
+	mi := &file_kahuna_v1_proto_msgTypes[58]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TakenNumbers.ProtoReflect.Descriptor instead.
+func (*TakenNumbers) Descriptor() ([]byte, []int) {
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{58}
+}
+
+func (x *TakenNumbers) GetSequence() string {
+	if x != nil {
+		return x.Sequence
+	}
+	return ""
+}
+
+func (x *TakenNumbers) GetCount() int64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
 type ReadResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The keys that exist, in the order of the request, and then those of the range.
@@ -4335,15 +4475,19 @@ type ReadResponse struct {
 	// `state` has locks that Transactions/Renew keeps. Call that every 100 ms until the transaction ends.
 	Renews bool `protobuf:"varint,6,opt,name=renews,proto3" json:"renews,omitempty"`
 	// The transaction has taken explicit locks. Pass further reads the newest state or base_state.
-	HasExplicitLocks bool  `protobuf:"varint,7,opt,name=has_explicit_locks,json=hasExplicitLocks,proto3" json:"has_explicit_locks,omitempty"`
-	Watermark        int64 `protobuf:"varint,15,opt,name=watermark,proto3" json:"watermark,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	HasExplicitLocks bool `protobuf:"varint,7,opt,name=has_explicit_locks,json=hasExplicitLocks,proto3" json:"has_explicit_locks,omitempty"`
+	// For `next`.
+	Number int64 `protobuf:"varint,8,opt,name=number,proto3" json:"number,omitempty"`
+	// The sequence is gapless, so the number counts only if the commit has it in taken_numbers.
+	NumberNeedsCommit bool  `protobuf:"varint,9,opt,name=number_needs_commit,json=numberNeedsCommit,proto3" json:"number_needs_commit,omitempty"`
+	Watermark         int64 `protobuf:"varint,15,opt,name=watermark,proto3" json:"watermark,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ReadResponse) Reset() {
 	*x = ReadResponse{}
-	mi := &file_kahuna_v1_proto_msgTypes[57]
+	mi := &file_kahuna_v1_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4355,7 +4499,7 @@ func (x *ReadResponse) String() string {
 func (*ReadResponse) ProtoMessage() {}
 
 func (x *ReadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[57]
+	mi := &file_kahuna_v1_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4368,7 +4512,7 @@ func (x *ReadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadResponse.ProtoReflect.Descriptor instead.
 func (*ReadResponse) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{57}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ReadResponse) GetEntries() []*Entry {
@@ -4420,6 +4564,20 @@ func (x *ReadResponse) GetHasExplicitLocks() bool {
 	return false
 }
 
+func (x *ReadResponse) GetNumber() int64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *ReadResponse) GetNumberNeedsCommit() bool {
+	if x != nil {
+		return x.NumberNeedsCommit
+	}
+	return false
+}
+
 func (x *ReadResponse) GetWatermark() int64 {
 	if x != nil {
 		return x.Watermark
@@ -4437,7 +4595,7 @@ type RenewLocksRequest struct {
 
 func (x *RenewLocksRequest) Reset() {
 	*x = RenewLocksRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[58]
+	mi := &file_kahuna_v1_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4449,7 +4607,7 @@ func (x *RenewLocksRequest) String() string {
 func (*RenewLocksRequest) ProtoMessage() {}
 
 func (x *RenewLocksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[58]
+	mi := &file_kahuna_v1_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4462,7 +4620,7 @@ func (x *RenewLocksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewLocksRequest.ProtoReflect.Descriptor instead.
 func (*RenewLocksRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{58}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RenewLocksRequest) GetStates() [][]byte {
@@ -4482,7 +4640,7 @@ type RollbackRequest struct {
 
 func (x *RollbackRequest) Reset() {
 	*x = RollbackRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[59]
+	mi := &file_kahuna_v1_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4494,7 +4652,7 @@ func (x *RollbackRequest) String() string {
 func (*RollbackRequest) ProtoMessage() {}
 
 func (x *RollbackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[59]
+	mi := &file_kahuna_v1_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4507,7 +4665,7 @@ func (x *RollbackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackRequest.ProtoReflect.Descriptor instead.
 func (*RollbackRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{59}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RollbackRequest) GetStates() [][]byte {
@@ -4526,7 +4684,7 @@ type RollbackResponse struct {
 
 func (x *RollbackResponse) Reset() {
 	*x = RollbackResponse{}
-	mi := &file_kahuna_v1_proto_msgTypes[60]
+	mi := &file_kahuna_v1_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4538,7 +4696,7 @@ func (x *RollbackResponse) String() string {
 func (*RollbackResponse) ProtoMessage() {}
 
 func (x *RollbackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[60]
+	mi := &file_kahuna_v1_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4551,7 +4709,7 @@ func (x *RollbackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackResponse.ProtoReflect.Descriptor instead.
 func (*RollbackResponse) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{60}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RollbackResponse) GetWatermark() int64 {
@@ -4574,15 +4732,16 @@ type CommitRequest struct {
 	// As after an explicit lock: it is serializable, and a key that it writes without a read causes no conflict.
 	Locks bool `protobuf:"varint,5,opt,name=locks,proto3" json:"locks,omitempty"`
 	// It fails if it has writes, as after a read with read_only.
-	ReadOnly      bool   `protobuf:"varint,6,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
-	RequestId     string `protobuf:"bytes,15,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	ReadOnly      bool            `protobuf:"varint,6,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	TakenNumbers  []*TakenNumbers `protobuf:"bytes,7,rep,name=taken_numbers,json=takenNumbers,proto3" json:"taken_numbers,omitempty"`
+	RequestId     string          `protobuf:"bytes,15,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CommitRequest) Reset() {
 	*x = CommitRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[61]
+	mi := &file_kahuna_v1_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4594,7 +4753,7 @@ func (x *CommitRequest) String() string {
 func (*CommitRequest) ProtoMessage() {}
 
 func (x *CommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[61]
+	mi := &file_kahuna_v1_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4607,7 +4766,7 @@ func (x *CommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRequest.ProtoReflect.Descriptor instead.
 func (*CommitRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{61}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *CommitRequest) GetStates() [][]byte {
@@ -4652,6 +4811,13 @@ func (x *CommitRequest) GetReadOnly() bool {
 	return false
 }
 
+func (x *CommitRequest) GetTakenNumbers() []*TakenNumbers {
+	if x != nil {
+		return x.TakenNumbers
+	}
+	return nil
+}
+
 func (x *CommitRequest) GetRequestId() string {
 	if x != nil {
 		return x.RequestId
@@ -4669,7 +4835,7 @@ type CommitResponse struct {
 
 func (x *CommitResponse) Reset() {
 	*x = CommitResponse{}
-	mi := &file_kahuna_v1_proto_msgTypes[62]
+	mi := &file_kahuna_v1_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4681,7 +4847,7 @@ func (x *CommitResponse) String() string {
 func (*CommitResponse) ProtoMessage() {}
 
 func (x *CommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[62]
+	mi := &file_kahuna_v1_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4694,7 +4860,7 @@ func (x *CommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResponse.ProtoReflect.Descriptor instead.
 func (*CommitResponse) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{62}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *CommitResponse) GetVersion() int64 {
@@ -4722,7 +4888,7 @@ type Parameter struct {
 
 func (x *Parameter) Reset() {
 	*x = Parameter{}
-	mi := &file_kahuna_v1_proto_msgTypes[63]
+	mi := &file_kahuna_v1_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4734,7 +4900,7 @@ func (x *Parameter) String() string {
 func (*Parameter) ProtoMessage() {}
 
 func (x *Parameter) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[63]
+	mi := &file_kahuna_v1_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4747,7 +4913,7 @@ func (x *Parameter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parameter.ProtoReflect.Descriptor instead.
 func (*Parameter) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{63}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Parameter) GetName() string {
@@ -4777,7 +4943,7 @@ type ScriptRequest struct {
 
 func (x *ScriptRequest) Reset() {
 	*x = ScriptRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[64]
+	mi := &file_kahuna_v1_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4789,7 +4955,7 @@ func (x *ScriptRequest) String() string {
 func (*ScriptRequest) ProtoMessage() {}
 
 func (x *ScriptRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[64]
+	mi := &file_kahuna_v1_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4802,7 +4968,7 @@ func (x *ScriptRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScriptRequest.ProtoReflect.Descriptor instead.
 func (*ScriptRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{64}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ScriptRequest) GetScript() string {
@@ -4847,7 +5013,7 @@ type ScriptValue struct {
 
 func (x *ScriptValue) Reset() {
 	*x = ScriptValue{}
-	mi := &file_kahuna_v1_proto_msgTypes[65]
+	mi := &file_kahuna_v1_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4859,7 +5025,7 @@ func (x *ScriptValue) String() string {
 func (*ScriptValue) ProtoMessage() {}
 
 func (x *ScriptValue) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[65]
+	mi := &file_kahuna_v1_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4872,7 +5038,7 @@ func (x *ScriptValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScriptValue.ProtoReflect.Descriptor instead.
 func (*ScriptValue) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{65}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ScriptValue) GetKey() string {
@@ -4915,7 +5081,7 @@ type ScriptResponse struct {
 
 func (x *ScriptResponse) Reset() {
 	*x = ScriptResponse{}
-	mi := &file_kahuna_v1_proto_msgTypes[66]
+	mi := &file_kahuna_v1_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4927,7 +5093,7 @@ func (x *ScriptResponse) String() string {
 func (*ScriptResponse) ProtoMessage() {}
 
 func (x *ScriptResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[66]
+	mi := &file_kahuna_v1_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4940,7 +5106,7 @@ func (x *ScriptResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScriptResponse.ProtoReflect.Descriptor instead.
 func (*ScriptResponse) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{66}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ScriptResponse) GetValues() []*ScriptValue {
@@ -4987,7 +5153,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[67]
+	mi := &file_kahuna_v1_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4999,7 +5165,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[67]
+	mi := &file_kahuna_v1_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5012,7 +5178,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{67}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{69}
 }
 
 type Member struct {
@@ -5030,7 +5196,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_kahuna_v1_proto_msgTypes[68]
+	mi := &file_kahuna_v1_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5042,7 +5208,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[68]
+	mi := &file_kahuna_v1_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5055,7 +5221,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{68}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Member) GetName() string {
@@ -5100,7 +5266,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_kahuna_v1_proto_msgTypes[69]
+	mi := &file_kahuna_v1_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5112,7 +5278,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[69]
+	mi := &file_kahuna_v1_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5125,7 +5291,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{69}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *StatusResponse) GetName() string {
@@ -5342,14 +5508,15 @@ const file_kahuna_v1_proto_rawDesc = "" +
 	"\x06ttl_ms\x18\x02 \x01(\x03R\x05ttlMs\x12\x12\n" +
 	"\x04keys\x18\x03 \x03(\tR\x04keys\x12\"\n" +
 	"\rhas_more_keys\x18\x04 \x01(\bR\vhasMoreKeys\x12\x1c\n" +
-	"\twatermark\x18\x0f \x01(\x03R\twatermark\"\xe5\x01\n" +
+	"\twatermark\x18\x0f \x01(\x03R\twatermark\"\xfb\x01\n" +
 	"\x0eAcquireRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1a\n" +
 	"\x06ttl_ms\x18\x03 \x01(\x03H\x00R\x05ttlMs\x88\x01\x01\x12\x17\n" +
 	"\await_ms\x18\x04 \x01(\x03R\x06waitMs\x12\x16\n" +
 	"\x06shared\x18\x05 \x01(\bR\x06shared\x12\x14\n" +
-	"\x05about\x18\x06 \x01(\tR\x05about\x12\x1c\n" +
+	"\x05about\x18\x06 \x01(\tR\x05about\x12\x14\n" +
+	"\x05limit\x18\a \x01(\x03R\x05limit\x12\x1c\n" +
 	"\tephemeral\x18\x0e \x01(\bR\tephemeral\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x0f \x01(\tR\trequestIdB\t\n" +
@@ -5375,17 +5542,23 @@ const file_kahuna_v1_proto_rawDesc = "" +
 	"request_id\x18\x0f \x01(\tR\trequestId\"K\n" +
 	"\x0fReleaseResponse\x12\x1a\n" +
 	"\breleased\x18\x01 \x01(\bR\breleased\x12\x1c\n" +
-	"\twatermark\x18\x0f \x01(\x03R\twatermark\"y\n" +
+	"\twatermark\x18\x0f \x01(\x03R\twatermark\"\x8f\x01\n" +
 	"\x06Holder\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x14\n" +
 	"\x05about\x18\x02 \x01(\tR\x05about\x12\x14\n" +
 	"\x05token\x18\x03 \x01(\x03R\x05token\x12\x16\n" +
 	"\x06shared\x18\x04 \x01(\bR\x06shared\x12\x15\n" +
-	"\x06ttl_ms\x18\x05 \x01(\x03R\x05ttlMs\"a\n" +
+	"\x06ttl_ms\x18\x05 \x01(\x03R\x05ttlMs\x12\x14\n" +
+	"\x05limit\x18\x06 \x01(\x03R\x05limit\":\n" +
+	"\n" +
+	"LockWaiter\x12\x14\n" +
+	"\x05about\x18\x01 \x01(\tR\x05about\x12\x16\n" +
+	"\x06shared\x18\x02 \x01(\bR\x06shared\"\x92\x01\n" +
 	"\x04Lock\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\aholders\x18\x02 \x03(\v2\x11.kahuna.v1.HolderR\aholders\x12\x18\n" +
-	"\awaiting\x18\x03 \x01(\x03R\awaiting\"B\n" +
+	"\awaiting\x18\x03 \x01(\x03R\awaiting\x12/\n" +
+	"\awaiters\x18\x04 \x03(\v2\x15.kahuna.v1.LockWaiterR\awaiters\"B\n" +
 	"\x0eGetLockRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tephemeral\x18\x0e \x01(\bR\tephemeral\"T\n" +
@@ -5543,7 +5716,7 @@ const file_kahuna_v1_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tH\x00R\x03key\x12(\n" +
 	"\x05range\x18\x02 \x01(\v2\x10.kahuna.v1.RangeH\x00R\x05range\x12\x16\n" +
 	"\x06shared\x18\x03 \x01(\bR\x06sharedB\b\n" +
-	"\x06target\"\x8b\x02\n" +
+	"\x06target\"\xb8\x02\n" +
 	"\vReadRequest\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\fR\x05state\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\tR\x04keys\x12&\n" +
@@ -5553,7 +5726,11 @@ const file_kahuna_v1_proto_rawDesc = "" +
 	"\x05locks\x18\x06 \x01(\bR\x05locks\x129\n" +
 	"\n" +
 	"take_locks\x18\a \x03(\v2\x1a.kahuna.v1.TransactionLockR\ttakeLocks\x12\x1b\n" +
-	"\tread_only\x18\b \x01(\bR\breadOnly\"\x8c\x02\n" +
+	"\tread_only\x18\b \x01(\bR\breadOnly\x12+\n" +
+	"\x04next\x18\t \x01(\v2\x17.kahuna.v1.TakenNumbersR\x04next\"@\n" +
+	"\fTakenNumbers\x12\x1a\n" +
+	"\bsequence\x18\x01 \x01(\tR\bsequence\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\x03R\x05count\"\xd4\x02\n" +
 	"\fReadResponse\x12*\n" +
 	"\aentries\x18\x01 \x03(\v2\x10.kahuna.v1.EntryR\aentries\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\fR\x05state\x12\x16\n" +
@@ -5563,21 +5740,24 @@ const file_kahuna_v1_proto_rawDesc = "" +
 	"\n" +
 	"base_state\x18\x05 \x01(\fR\tbaseState\x12\x16\n" +
 	"\x06renews\x18\x06 \x01(\bR\x06renews\x12,\n" +
-	"\x12has_explicit_locks\x18\a \x01(\bR\x10hasExplicitLocks\x12\x1c\n" +
+	"\x12has_explicit_locks\x18\a \x01(\bR\x10hasExplicitLocks\x12\x16\n" +
+	"\x06number\x18\b \x01(\x03R\x06number\x12.\n" +
+	"\x13number_needs_commit\x18\t \x01(\bR\x11numberNeedsCommit\x12\x1c\n" +
 	"\twatermark\x18\x0f \x01(\x03R\twatermark\"+\n" +
 	"\x11RenewLocksRequest\x12\x16\n" +
 	"\x06states\x18\x01 \x03(\fR\x06states\")\n" +
 	"\x0fRollbackRequest\x12\x16\n" +
 	"\x06states\x18\x01 \x03(\fR\x06states\"0\n" +
 	"\x10RollbackResponse\x12\x1c\n" +
-	"\twatermark\x18\x0f \x01(\x03R\twatermark\"\xcf\x02\n" +
+	"\twatermark\x18\x0f \x01(\x03R\twatermark\"\x8d\x03\n" +
 	"\rCommitRequest\x12\x16\n" +
 	"\x06states\x18\x01 \x03(\fR\x06states\x12'\n" +
 	"\x06writes\x18\x02 \x03(\v2\x0f.kahuna.v1.StepR\x06writes\x12(\n" +
 	"\x06fences\x18\x03 \x03(\v2\x10.kahuna.v1.FenceR\x06fences\x12@\n" +
 	"\tisolation\x18\x04 \x01(\x0e2\".kahuna.v1.CommitRequest.IsolationR\tisolation\x12\x14\n" +
 	"\x05locks\x18\x05 \x01(\bR\x05locks\x12\x1b\n" +
-	"\tread_only\x18\x06 \x01(\bR\breadOnly\x12\x1d\n" +
+	"\tread_only\x18\x06 \x01(\bR\breadOnly\x12<\n" +
+	"\rtaken_numbers\x18\a \x03(\v2\x17.kahuna.v1.TakenNumbersR\ftakenNumbers\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x0f \x01(\tR\trequestId\"?\n" +
 	"\tIsolation\x12\x1a\n" +
@@ -5685,7 +5865,7 @@ func file_kahuna_v1_proto_rawDescGZIP() []byte {
 }
 
 var file_kahuna_v1_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_kahuna_v1_proto_msgTypes = make([]protoimpl.MessageInfo, 70)
+var file_kahuna_v1_proto_msgTypes = make([]protoimpl.MessageInfo, 72)
 var file_kahuna_v1_proto_goTypes = []any{
 	(Event_Type)(0),               // 0: kahuna.v1.Event.Type
 	(Condition_Relation)(0),       // 1: kahuna.v1.Condition.Relation
@@ -5719,47 +5899,49 @@ var file_kahuna_v1_proto_goTypes = []any{
 	(*ReleaseRequest)(nil),        // 29: kahuna.v1.ReleaseRequest
 	(*ReleaseResponse)(nil),       // 30: kahuna.v1.ReleaseResponse
 	(*Holder)(nil),                // 31: kahuna.v1.Holder
-	(*Lock)(nil),                  // 32: kahuna.v1.Lock
-	(*GetLockRequest)(nil),        // 33: kahuna.v1.GetLockRequest
-	(*GetLockResponse)(nil),       // 34: kahuna.v1.GetLockResponse
-	(*ListLocksRequest)(nil),      // 35: kahuna.v1.ListLocksRequest
-	(*ListLocksResponse)(nil),     // 36: kahuna.v1.ListLocksResponse
-	(*LeaderRequest)(nil),         // 37: kahuna.v1.LeaderRequest
-	(*LeaderResponse)(nil),        // 38: kahuna.v1.LeaderResponse
-	(*CreateSequenceRequest)(nil), // 39: kahuna.v1.CreateSequenceRequest
-	(*EmptyResponse)(nil),         // 40: kahuna.v1.EmptyResponse
-	(*NextRequest)(nil),           // 41: kahuna.v1.NextRequest
-	(*NextResponse)(nil),          // 42: kahuna.v1.NextResponse
-	(*GetSequenceRequest)(nil),    // 43: kahuna.v1.GetSequenceRequest
-	(*GetSequenceResponse)(nil),   // 44: kahuna.v1.GetSequenceResponse
-	(*AlterSequenceRequest)(nil),  // 45: kahuna.v1.AlterSequenceRequest
-	(*DeleteSequenceRequest)(nil), // 46: kahuna.v1.DeleteSequenceRequest
-	(*ListSequencesRequest)(nil),  // 47: kahuna.v1.ListSequencesRequest
-	(*ListSequencesResponse)(nil), // 48: kahuna.v1.ListSequencesResponse
-	(*Fence)(nil),                 // 49: kahuna.v1.Fence
-	(*Condition)(nil),             // 50: kahuna.v1.Condition
-	(*PutStep)(nil),               // 51: kahuna.v1.PutStep
-	(*Step)(nil),                  // 52: kahuna.v1.Step
-	(*StepResult)(nil),            // 53: kahuna.v1.StepResult
-	(*RunRequest)(nil),            // 54: kahuna.v1.RunRequest
-	(*RunResponse)(nil),           // 55: kahuna.v1.RunResponse
-	(*Range)(nil),                 // 56: kahuna.v1.Range
-	(*Retry)(nil),                 // 57: kahuna.v1.Retry
-	(*TransactionLock)(nil),       // 58: kahuna.v1.TransactionLock
-	(*ReadRequest)(nil),           // 59: kahuna.v1.ReadRequest
-	(*ReadResponse)(nil),          // 60: kahuna.v1.ReadResponse
-	(*RenewLocksRequest)(nil),     // 61: kahuna.v1.RenewLocksRequest
-	(*RollbackRequest)(nil),       // 62: kahuna.v1.RollbackRequest
-	(*RollbackResponse)(nil),      // 63: kahuna.v1.RollbackResponse
-	(*CommitRequest)(nil),         // 64: kahuna.v1.CommitRequest
-	(*CommitResponse)(nil),        // 65: kahuna.v1.CommitResponse
-	(*Parameter)(nil),             // 66: kahuna.v1.Parameter
-	(*ScriptRequest)(nil),         // 67: kahuna.v1.ScriptRequest
-	(*ScriptValue)(nil),           // 68: kahuna.v1.ScriptValue
-	(*ScriptResponse)(nil),        // 69: kahuna.v1.ScriptResponse
-	(*StatusRequest)(nil),         // 70: kahuna.v1.StatusRequest
-	(*Member)(nil),                // 71: kahuna.v1.Member
-	(*StatusResponse)(nil),        // 72: kahuna.v1.StatusResponse
+	(*LockWaiter)(nil),            // 32: kahuna.v1.LockWaiter
+	(*Lock)(nil),                  // 33: kahuna.v1.Lock
+	(*GetLockRequest)(nil),        // 34: kahuna.v1.GetLockRequest
+	(*GetLockResponse)(nil),       // 35: kahuna.v1.GetLockResponse
+	(*ListLocksRequest)(nil),      // 36: kahuna.v1.ListLocksRequest
+	(*ListLocksResponse)(nil),     // 37: kahuna.v1.ListLocksResponse
+	(*LeaderRequest)(nil),         // 38: kahuna.v1.LeaderRequest
+	(*LeaderResponse)(nil),        // 39: kahuna.v1.LeaderResponse
+	(*CreateSequenceRequest)(nil), // 40: kahuna.v1.CreateSequenceRequest
+	(*EmptyResponse)(nil),         // 41: kahuna.v1.EmptyResponse
+	(*NextRequest)(nil),           // 42: kahuna.v1.NextRequest
+	(*NextResponse)(nil),          // 43: kahuna.v1.NextResponse
+	(*GetSequenceRequest)(nil),    // 44: kahuna.v1.GetSequenceRequest
+	(*GetSequenceResponse)(nil),   // 45: kahuna.v1.GetSequenceResponse
+	(*AlterSequenceRequest)(nil),  // 46: kahuna.v1.AlterSequenceRequest
+	(*DeleteSequenceRequest)(nil), // 47: kahuna.v1.DeleteSequenceRequest
+	(*ListSequencesRequest)(nil),  // 48: kahuna.v1.ListSequencesRequest
+	(*ListSequencesResponse)(nil), // 49: kahuna.v1.ListSequencesResponse
+	(*Fence)(nil),                 // 50: kahuna.v1.Fence
+	(*Condition)(nil),             // 51: kahuna.v1.Condition
+	(*PutStep)(nil),               // 52: kahuna.v1.PutStep
+	(*Step)(nil),                  // 53: kahuna.v1.Step
+	(*StepResult)(nil),            // 54: kahuna.v1.StepResult
+	(*RunRequest)(nil),            // 55: kahuna.v1.RunRequest
+	(*RunResponse)(nil),           // 56: kahuna.v1.RunResponse
+	(*Range)(nil),                 // 57: kahuna.v1.Range
+	(*Retry)(nil),                 // 58: kahuna.v1.Retry
+	(*TransactionLock)(nil),       // 59: kahuna.v1.TransactionLock
+	(*ReadRequest)(nil),           // 60: kahuna.v1.ReadRequest
+	(*TakenNumbers)(nil),          // 61: kahuna.v1.TakenNumbers
+	(*ReadResponse)(nil),          // 62: kahuna.v1.ReadResponse
+	(*RenewLocksRequest)(nil),     // 63: kahuna.v1.RenewLocksRequest
+	(*RollbackRequest)(nil),       // 64: kahuna.v1.RollbackRequest
+	(*RollbackResponse)(nil),      // 65: kahuna.v1.RollbackResponse
+	(*CommitRequest)(nil),         // 66: kahuna.v1.CommitRequest
+	(*CommitResponse)(nil),        // 67: kahuna.v1.CommitResponse
+	(*Parameter)(nil),             // 68: kahuna.v1.Parameter
+	(*ScriptRequest)(nil),         // 69: kahuna.v1.ScriptRequest
+	(*ScriptValue)(nil),           // 70: kahuna.v1.ScriptValue
+	(*ScriptResponse)(nil),        // 71: kahuna.v1.ScriptResponse
+	(*StatusRequest)(nil),         // 72: kahuna.v1.StatusRequest
+	(*Member)(nil),                // 73: kahuna.v1.Member
+	(*StatusResponse)(nil),        // 74: kahuna.v1.StatusResponse
 }
 var file_kahuna_v1_proto_depIdxs = []int32{
 	3,  // 0: kahuna.v1.GetResponse.entry:type_name -> kahuna.v1.Entry
@@ -5769,102 +5951,105 @@ var file_kahuna_v1_proto_depIdxs = []int32{
 	3,  // 4: kahuna.v1.Event.entry:type_name -> kahuna.v1.Entry
 	17, // 5: kahuna.v1.WatchResponse.events:type_name -> kahuna.v1.Event
 	31, // 6: kahuna.v1.Lock.holders:type_name -> kahuna.v1.Holder
-	32, // 7: kahuna.v1.GetLockResponse.lock:type_name -> kahuna.v1.Lock
-	32, // 8: kahuna.v1.ListLocksResponse.locks:type_name -> kahuna.v1.Lock
-	31, // 9: kahuna.v1.LeaderResponse.leader:type_name -> kahuna.v1.Holder
-	1,  // 10: kahuna.v1.Condition.relation:type_name -> kahuna.v1.Condition.Relation
-	51, // 11: kahuna.v1.Step.put:type_name -> kahuna.v1.PutStep
-	3,  // 12: kahuna.v1.StepResult.entry:type_name -> kahuna.v1.Entry
-	50, // 13: kahuna.v1.RunRequest.conditions:type_name -> kahuna.v1.Condition
-	52, // 14: kahuna.v1.RunRequest.then:type_name -> kahuna.v1.Step
-	52, // 15: kahuna.v1.RunRequest.otherwise:type_name -> kahuna.v1.Step
-	53, // 16: kahuna.v1.RunResponse.results:type_name -> kahuna.v1.StepResult
-	56, // 17: kahuna.v1.TransactionLock.range:type_name -> kahuna.v1.Range
-	56, // 18: kahuna.v1.ReadRequest.range:type_name -> kahuna.v1.Range
-	57, // 19: kahuna.v1.ReadRequest.retry:type_name -> kahuna.v1.Retry
-	58, // 20: kahuna.v1.ReadRequest.take_locks:type_name -> kahuna.v1.TransactionLock
-	3,  // 21: kahuna.v1.ReadResponse.entries:type_name -> kahuna.v1.Entry
-	52, // 22: kahuna.v1.CommitRequest.writes:type_name -> kahuna.v1.Step
-	49, // 23: kahuna.v1.CommitRequest.fences:type_name -> kahuna.v1.Fence
-	2,  // 24: kahuna.v1.CommitRequest.isolation:type_name -> kahuna.v1.CommitRequest.Isolation
-	66, // 25: kahuna.v1.ScriptRequest.parameters:type_name -> kahuna.v1.Parameter
-	68, // 26: kahuna.v1.ScriptResponse.values:type_name -> kahuna.v1.ScriptValue
-	71, // 27: kahuna.v1.StatusResponse.members:type_name -> kahuna.v1.Member
-	4,  // 28: kahuna.v1.Keys.Get:input_type -> kahuna.v1.GetRequest
-	6,  // 29: kahuna.v1.Keys.Put:input_type -> kahuna.v1.PutRequest
-	8,  // 30: kahuna.v1.Keys.Delete:input_type -> kahuna.v1.DeleteRequest
-	10, // 31: kahuna.v1.Keys.Extend:input_type -> kahuna.v1.ExtendRequest
-	11, // 32: kahuna.v1.Keys.Add:input_type -> kahuna.v1.AddRequest
-	13, // 33: kahuna.v1.Keys.List:input_type -> kahuna.v1.ListRequest
-	15, // 34: kahuna.v1.Keys.History:input_type -> kahuna.v1.HistoryRequest
-	18, // 35: kahuna.v1.Keys.Watch:input_type -> kahuna.v1.WatchRequest
-	19, // 36: kahuna.v1.Keys.Poll:input_type -> kahuna.v1.PollRequest
-	21, // 37: kahuna.v1.Leases.Grant:input_type -> kahuna.v1.GrantRequest
-	22, // 38: kahuna.v1.Leases.Renew:input_type -> kahuna.v1.ChangeLeaseRequest
-	22, // 39: kahuna.v1.Leases.Revoke:input_type -> kahuna.v1.ChangeLeaseRequest
-	24, // 40: kahuna.v1.Leases.Get:input_type -> kahuna.v1.GetLeaseRequest
-	26, // 41: kahuna.v1.Locks.Acquire:input_type -> kahuna.v1.AcquireRequest
-	28, // 42: kahuna.v1.Locks.Renew:input_type -> kahuna.v1.RenewRequest
-	29, // 43: kahuna.v1.Locks.Release:input_type -> kahuna.v1.ReleaseRequest
-	33, // 44: kahuna.v1.Locks.Get:input_type -> kahuna.v1.GetLockRequest
-	35, // 45: kahuna.v1.Locks.List:input_type -> kahuna.v1.ListLocksRequest
-	26, // 46: kahuna.v1.Elections.Campaign:input_type -> kahuna.v1.AcquireRequest
-	28, // 47: kahuna.v1.Elections.Renew:input_type -> kahuna.v1.RenewRequest
-	29, // 48: kahuna.v1.Elections.Resign:input_type -> kahuna.v1.ReleaseRequest
-	37, // 49: kahuna.v1.Elections.Leader:input_type -> kahuna.v1.LeaderRequest
-	39, // 50: kahuna.v1.Sequences.Create:input_type -> kahuna.v1.CreateSequenceRequest
-	41, // 51: kahuna.v1.Sequences.Next:input_type -> kahuna.v1.NextRequest
-	43, // 52: kahuna.v1.Sequences.Get:input_type -> kahuna.v1.GetSequenceRequest
-	45, // 53: kahuna.v1.Sequences.Alter:input_type -> kahuna.v1.AlterSequenceRequest
-	46, // 54: kahuna.v1.Sequences.Delete:input_type -> kahuna.v1.DeleteSequenceRequest
-	47, // 55: kahuna.v1.Sequences.List:input_type -> kahuna.v1.ListSequencesRequest
-	54, // 56: kahuna.v1.Transactions.Run:input_type -> kahuna.v1.RunRequest
-	59, // 57: kahuna.v1.Transactions.Read:input_type -> kahuna.v1.ReadRequest
-	64, // 58: kahuna.v1.Transactions.Commit:input_type -> kahuna.v1.CommitRequest
-	62, // 59: kahuna.v1.Transactions.Rollback:input_type -> kahuna.v1.RollbackRequest
-	61, // 60: kahuna.v1.Transactions.Renew:input_type -> kahuna.v1.RenewLocksRequest
-	67, // 61: kahuna.v1.Scripts.Run:input_type -> kahuna.v1.ScriptRequest
-	70, // 62: kahuna.v1.Cluster.Status:input_type -> kahuna.v1.StatusRequest
-	5,  // 63: kahuna.v1.Keys.Get:output_type -> kahuna.v1.GetResponse
-	7,  // 64: kahuna.v1.Keys.Put:output_type -> kahuna.v1.WriteResponse
-	9,  // 65: kahuna.v1.Keys.Delete:output_type -> kahuna.v1.DeleteResponse
-	7,  // 66: kahuna.v1.Keys.Extend:output_type -> kahuna.v1.WriteResponse
-	12, // 67: kahuna.v1.Keys.Add:output_type -> kahuna.v1.AddResponse
-	14, // 68: kahuna.v1.Keys.List:output_type -> kahuna.v1.ListResponse
-	16, // 69: kahuna.v1.Keys.History:output_type -> kahuna.v1.HistoryResponse
-	20, // 70: kahuna.v1.Keys.Watch:output_type -> kahuna.v1.WatchResponse
-	20, // 71: kahuna.v1.Keys.Poll:output_type -> kahuna.v1.WatchResponse
-	23, // 72: kahuna.v1.Leases.Grant:output_type -> kahuna.v1.LeaseResponse
-	23, // 73: kahuna.v1.Leases.Renew:output_type -> kahuna.v1.LeaseResponse
-	9,  // 74: kahuna.v1.Leases.Revoke:output_type -> kahuna.v1.DeleteResponse
-	25, // 75: kahuna.v1.Leases.Get:output_type -> kahuna.v1.GetLeaseResponse
-	27, // 76: kahuna.v1.Locks.Acquire:output_type -> kahuna.v1.HoldResponse
-	27, // 77: kahuna.v1.Locks.Renew:output_type -> kahuna.v1.HoldResponse
-	30, // 78: kahuna.v1.Locks.Release:output_type -> kahuna.v1.ReleaseResponse
-	34, // 79: kahuna.v1.Locks.Get:output_type -> kahuna.v1.GetLockResponse
-	36, // 80: kahuna.v1.Locks.List:output_type -> kahuna.v1.ListLocksResponse
-	27, // 81: kahuna.v1.Elections.Campaign:output_type -> kahuna.v1.HoldResponse
-	27, // 82: kahuna.v1.Elections.Renew:output_type -> kahuna.v1.HoldResponse
-	30, // 83: kahuna.v1.Elections.Resign:output_type -> kahuna.v1.ReleaseResponse
-	38, // 84: kahuna.v1.Elections.Leader:output_type -> kahuna.v1.LeaderResponse
-	40, // 85: kahuna.v1.Sequences.Create:output_type -> kahuna.v1.EmptyResponse
-	42, // 86: kahuna.v1.Sequences.Next:output_type -> kahuna.v1.NextResponse
-	44, // 87: kahuna.v1.Sequences.Get:output_type -> kahuna.v1.GetSequenceResponse
-	40, // 88: kahuna.v1.Sequences.Alter:output_type -> kahuna.v1.EmptyResponse
-	9,  // 89: kahuna.v1.Sequences.Delete:output_type -> kahuna.v1.DeleteResponse
-	48, // 90: kahuna.v1.Sequences.List:output_type -> kahuna.v1.ListSequencesResponse
-	55, // 91: kahuna.v1.Transactions.Run:output_type -> kahuna.v1.RunResponse
-	60, // 92: kahuna.v1.Transactions.Read:output_type -> kahuna.v1.ReadResponse
-	65, // 93: kahuna.v1.Transactions.Commit:output_type -> kahuna.v1.CommitResponse
-	63, // 94: kahuna.v1.Transactions.Rollback:output_type -> kahuna.v1.RollbackResponse
-	40, // 95: kahuna.v1.Transactions.Renew:output_type -> kahuna.v1.EmptyResponse
-	69, // 96: kahuna.v1.Scripts.Run:output_type -> kahuna.v1.ScriptResponse
-	72, // 97: kahuna.v1.Cluster.Status:output_type -> kahuna.v1.StatusResponse
-	63, // [63:98] is the sub-list for method output_type
-	28, // [28:63] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	32, // 7: kahuna.v1.Lock.waiters:type_name -> kahuna.v1.LockWaiter
+	33, // 8: kahuna.v1.GetLockResponse.lock:type_name -> kahuna.v1.Lock
+	33, // 9: kahuna.v1.ListLocksResponse.locks:type_name -> kahuna.v1.Lock
+	31, // 10: kahuna.v1.LeaderResponse.leader:type_name -> kahuna.v1.Holder
+	1,  // 11: kahuna.v1.Condition.relation:type_name -> kahuna.v1.Condition.Relation
+	52, // 12: kahuna.v1.Step.put:type_name -> kahuna.v1.PutStep
+	3,  // 13: kahuna.v1.StepResult.entry:type_name -> kahuna.v1.Entry
+	51, // 14: kahuna.v1.RunRequest.conditions:type_name -> kahuna.v1.Condition
+	53, // 15: kahuna.v1.RunRequest.then:type_name -> kahuna.v1.Step
+	53, // 16: kahuna.v1.RunRequest.otherwise:type_name -> kahuna.v1.Step
+	54, // 17: kahuna.v1.RunResponse.results:type_name -> kahuna.v1.StepResult
+	57, // 18: kahuna.v1.TransactionLock.range:type_name -> kahuna.v1.Range
+	57, // 19: kahuna.v1.ReadRequest.range:type_name -> kahuna.v1.Range
+	58, // 20: kahuna.v1.ReadRequest.retry:type_name -> kahuna.v1.Retry
+	59, // 21: kahuna.v1.ReadRequest.take_locks:type_name -> kahuna.v1.TransactionLock
+	61, // 22: kahuna.v1.ReadRequest.next:type_name -> kahuna.v1.TakenNumbers
+	3,  // 23: kahuna.v1.ReadResponse.entries:type_name -> kahuna.v1.Entry
+	53, // 24: kahuna.v1.CommitRequest.writes:type_name -> kahuna.v1.Step
+	50, // 25: kahuna.v1.CommitRequest.fences:type_name -> kahuna.v1.Fence
+	2,  // 26: kahuna.v1.CommitRequest.isolation:type_name -> kahuna.v1.CommitRequest.Isolation
+	61, // 27: kahuna.v1.CommitRequest.taken_numbers:type_name -> kahuna.v1.TakenNumbers
+	68, // 28: kahuna.v1.ScriptRequest.parameters:type_name -> kahuna.v1.Parameter
+	70, // 29: kahuna.v1.ScriptResponse.values:type_name -> kahuna.v1.ScriptValue
+	73, // 30: kahuna.v1.StatusResponse.members:type_name -> kahuna.v1.Member
+	4,  // 31: kahuna.v1.Keys.Get:input_type -> kahuna.v1.GetRequest
+	6,  // 32: kahuna.v1.Keys.Put:input_type -> kahuna.v1.PutRequest
+	8,  // 33: kahuna.v1.Keys.Delete:input_type -> kahuna.v1.DeleteRequest
+	10, // 34: kahuna.v1.Keys.Extend:input_type -> kahuna.v1.ExtendRequest
+	11, // 35: kahuna.v1.Keys.Add:input_type -> kahuna.v1.AddRequest
+	13, // 36: kahuna.v1.Keys.List:input_type -> kahuna.v1.ListRequest
+	15, // 37: kahuna.v1.Keys.History:input_type -> kahuna.v1.HistoryRequest
+	18, // 38: kahuna.v1.Keys.Watch:input_type -> kahuna.v1.WatchRequest
+	19, // 39: kahuna.v1.Keys.Poll:input_type -> kahuna.v1.PollRequest
+	21, // 40: kahuna.v1.Leases.Grant:input_type -> kahuna.v1.GrantRequest
+	22, // 41: kahuna.v1.Leases.Renew:input_type -> kahuna.v1.ChangeLeaseRequest
+	22, // 42: kahuna.v1.Leases.Revoke:input_type -> kahuna.v1.ChangeLeaseRequest
+	24, // 43: kahuna.v1.Leases.Get:input_type -> kahuna.v1.GetLeaseRequest
+	26, // 44: kahuna.v1.Locks.Acquire:input_type -> kahuna.v1.AcquireRequest
+	28, // 45: kahuna.v1.Locks.Renew:input_type -> kahuna.v1.RenewRequest
+	29, // 46: kahuna.v1.Locks.Release:input_type -> kahuna.v1.ReleaseRequest
+	34, // 47: kahuna.v1.Locks.Get:input_type -> kahuna.v1.GetLockRequest
+	36, // 48: kahuna.v1.Locks.List:input_type -> kahuna.v1.ListLocksRequest
+	26, // 49: kahuna.v1.Elections.Campaign:input_type -> kahuna.v1.AcquireRequest
+	28, // 50: kahuna.v1.Elections.Renew:input_type -> kahuna.v1.RenewRequest
+	29, // 51: kahuna.v1.Elections.Resign:input_type -> kahuna.v1.ReleaseRequest
+	38, // 52: kahuna.v1.Elections.Leader:input_type -> kahuna.v1.LeaderRequest
+	40, // 53: kahuna.v1.Sequences.Create:input_type -> kahuna.v1.CreateSequenceRequest
+	42, // 54: kahuna.v1.Sequences.Next:input_type -> kahuna.v1.NextRequest
+	44, // 55: kahuna.v1.Sequences.Get:input_type -> kahuna.v1.GetSequenceRequest
+	46, // 56: kahuna.v1.Sequences.Alter:input_type -> kahuna.v1.AlterSequenceRequest
+	47, // 57: kahuna.v1.Sequences.Delete:input_type -> kahuna.v1.DeleteSequenceRequest
+	48, // 58: kahuna.v1.Sequences.List:input_type -> kahuna.v1.ListSequencesRequest
+	55, // 59: kahuna.v1.Transactions.Run:input_type -> kahuna.v1.RunRequest
+	60, // 60: kahuna.v1.Transactions.Read:input_type -> kahuna.v1.ReadRequest
+	66, // 61: kahuna.v1.Transactions.Commit:input_type -> kahuna.v1.CommitRequest
+	64, // 62: kahuna.v1.Transactions.Rollback:input_type -> kahuna.v1.RollbackRequest
+	63, // 63: kahuna.v1.Transactions.Renew:input_type -> kahuna.v1.RenewLocksRequest
+	69, // 64: kahuna.v1.Scripts.Run:input_type -> kahuna.v1.ScriptRequest
+	72, // 65: kahuna.v1.Cluster.Status:input_type -> kahuna.v1.StatusRequest
+	5,  // 66: kahuna.v1.Keys.Get:output_type -> kahuna.v1.GetResponse
+	7,  // 67: kahuna.v1.Keys.Put:output_type -> kahuna.v1.WriteResponse
+	9,  // 68: kahuna.v1.Keys.Delete:output_type -> kahuna.v1.DeleteResponse
+	7,  // 69: kahuna.v1.Keys.Extend:output_type -> kahuna.v1.WriteResponse
+	12, // 70: kahuna.v1.Keys.Add:output_type -> kahuna.v1.AddResponse
+	14, // 71: kahuna.v1.Keys.List:output_type -> kahuna.v1.ListResponse
+	16, // 72: kahuna.v1.Keys.History:output_type -> kahuna.v1.HistoryResponse
+	20, // 73: kahuna.v1.Keys.Watch:output_type -> kahuna.v1.WatchResponse
+	20, // 74: kahuna.v1.Keys.Poll:output_type -> kahuna.v1.WatchResponse
+	23, // 75: kahuna.v1.Leases.Grant:output_type -> kahuna.v1.LeaseResponse
+	23, // 76: kahuna.v1.Leases.Renew:output_type -> kahuna.v1.LeaseResponse
+	9,  // 77: kahuna.v1.Leases.Revoke:output_type -> kahuna.v1.DeleteResponse
+	25, // 78: kahuna.v1.Leases.Get:output_type -> kahuna.v1.GetLeaseResponse
+	27, // 79: kahuna.v1.Locks.Acquire:output_type -> kahuna.v1.HoldResponse
+	27, // 80: kahuna.v1.Locks.Renew:output_type -> kahuna.v1.HoldResponse
+	30, // 81: kahuna.v1.Locks.Release:output_type -> kahuna.v1.ReleaseResponse
+	35, // 82: kahuna.v1.Locks.Get:output_type -> kahuna.v1.GetLockResponse
+	37, // 83: kahuna.v1.Locks.List:output_type -> kahuna.v1.ListLocksResponse
+	27, // 84: kahuna.v1.Elections.Campaign:output_type -> kahuna.v1.HoldResponse
+	27, // 85: kahuna.v1.Elections.Renew:output_type -> kahuna.v1.HoldResponse
+	30, // 86: kahuna.v1.Elections.Resign:output_type -> kahuna.v1.ReleaseResponse
+	39, // 87: kahuna.v1.Elections.Leader:output_type -> kahuna.v1.LeaderResponse
+	41, // 88: kahuna.v1.Sequences.Create:output_type -> kahuna.v1.EmptyResponse
+	43, // 89: kahuna.v1.Sequences.Next:output_type -> kahuna.v1.NextResponse
+	45, // 90: kahuna.v1.Sequences.Get:output_type -> kahuna.v1.GetSequenceResponse
+	41, // 91: kahuna.v1.Sequences.Alter:output_type -> kahuna.v1.EmptyResponse
+	9,  // 92: kahuna.v1.Sequences.Delete:output_type -> kahuna.v1.DeleteResponse
+	49, // 93: kahuna.v1.Sequences.List:output_type -> kahuna.v1.ListSequencesResponse
+	56, // 94: kahuna.v1.Transactions.Run:output_type -> kahuna.v1.RunResponse
+	62, // 95: kahuna.v1.Transactions.Read:output_type -> kahuna.v1.ReadResponse
+	67, // 96: kahuna.v1.Transactions.Commit:output_type -> kahuna.v1.CommitResponse
+	65, // 97: kahuna.v1.Transactions.Rollback:output_type -> kahuna.v1.RollbackResponse
+	41, // 98: kahuna.v1.Transactions.Renew:output_type -> kahuna.v1.EmptyResponse
+	71, // 99: kahuna.v1.Scripts.Run:output_type -> kahuna.v1.ScriptResponse
+	74, // 100: kahuna.v1.Cluster.Status:output_type -> kahuna.v1.StatusResponse
+	66, // [66:101] is the sub-list for method output_type
+	31, // [31:66] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_kahuna_v1_proto_init() }
@@ -5884,37 +6069,37 @@ func file_kahuna_v1_proto_init() {
 	file_kahuna_v1_proto_msgTypes[16].OneofWrappers = []any{}
 	file_kahuna_v1_proto_msgTypes[23].OneofWrappers = []any{}
 	file_kahuna_v1_proto_msgTypes[25].OneofWrappers = []any{}
-	file_kahuna_v1_proto_msgTypes[34].OneofWrappers = []any{}
-	file_kahuna_v1_proto_msgTypes[36].OneofWrappers = []any{}
-	file_kahuna_v1_proto_msgTypes[38].OneofWrappers = []any{}
-	file_kahuna_v1_proto_msgTypes[42].OneofWrappers = []any{}
-	file_kahuna_v1_proto_msgTypes[46].OneofWrappers = []any{}
-	file_kahuna_v1_proto_msgTypes[47].OneofWrappers = []any{
+	file_kahuna_v1_proto_msgTypes[35].OneofWrappers = []any{}
+	file_kahuna_v1_proto_msgTypes[37].OneofWrappers = []any{}
+	file_kahuna_v1_proto_msgTypes[39].OneofWrappers = []any{}
+	file_kahuna_v1_proto_msgTypes[43].OneofWrappers = []any{}
+	file_kahuna_v1_proto_msgTypes[47].OneofWrappers = []any{}
+	file_kahuna_v1_proto_msgTypes[48].OneofWrappers = []any{
 		(*Condition_Value)(nil),
 		(*Condition_Revision)(nil),
 		(*Condition_Version)(nil),
 		(*Condition_Exists)(nil),
 	}
-	file_kahuna_v1_proto_msgTypes[48].OneofWrappers = []any{}
-	file_kahuna_v1_proto_msgTypes[49].OneofWrappers = []any{
+	file_kahuna_v1_proto_msgTypes[49].OneofWrappers = []any{}
+	file_kahuna_v1_proto_msgTypes[50].OneofWrappers = []any{
 		(*Step_Get)(nil),
 		(*Step_Put)(nil),
 		(*Step_Delete)(nil),
 	}
-	file_kahuna_v1_proto_msgTypes[55].OneofWrappers = []any{
+	file_kahuna_v1_proto_msgTypes[56].OneofWrappers = []any{
 		(*TransactionLock_Key)(nil),
 		(*TransactionLock_Range)(nil),
 	}
-	file_kahuna_v1_proto_msgTypes[64].OneofWrappers = []any{}
-	file_kahuna_v1_proto_msgTypes[65].OneofWrappers = []any{}
 	file_kahuna_v1_proto_msgTypes[66].OneofWrappers = []any{}
+	file_kahuna_v1_proto_msgTypes[67].OneofWrappers = []any{}
+	file_kahuna_v1_proto_msgTypes[68].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_kahuna_v1_proto_rawDesc), len(file_kahuna_v1_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   70,
+			NumMessages:   72,
 			NumExtensions: 0,
 			NumServices:   8,
 		},

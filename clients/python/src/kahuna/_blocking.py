@@ -141,6 +141,8 @@ class Transaction(_Wrapper[_transactions.Transaction]):
     scan = _waiting(_transactions.Transaction.scan)
     put = _plain(_transactions.Transaction.put)
     delete = _plain(_transactions.Transaction.delete)
+    add = _waiting(_transactions.Transaction.add)
+    next = _waiting(_transactions.Transaction.next)
     lock = _waiting(_transactions.Transaction.lock)
     lock_bucket = _waiting(_transactions.Transaction.lock_bucket)
     require = _waiting(_transactions.Transaction.require)

@@ -81,6 +81,7 @@ class Keeps(IntEnum):
     NOTHING = 0
     EXPIRY = 1
     NEW_LEASE = 6
+    TAKEN = 7
 
 
 class Queued(IntEnum):

@@ -2,9 +2,28 @@
 
 from . import _schema
 from ._dispatcher import Dispatcher
-from ._errors import NotFound
+from ._errors import InvalidRequest, NotFound
 from ._protocol import Kind, Outcome
 from ._values import check_flags, to_bytes
+
+PREFIX = b"__kahuna:~seq:"
+GAPLESS = b"gapless"  # the reply to `unless_gapless`
+
+
+def no_sequence(name: str) -> NotFound:
+    return NotFound(f"there is no sequence {name!r}; call create() first")
+
+
+def number_after(record: bytes, taken: int) -> int:
+    """The number that a sequence gives once so many others were taken."""
+    its = _schema.Sequence.decode(record)
+    first, end = (its.min, its.max) if its.increment > 0 else (its.max, its.min)
+    left = 0 if its.exhausted else (end - its.next) // its.increment + 1
+    if taken < left:
+        return its.next + taken * its.increment
+    if not its.cycle:
+        raise InvalidRequest("the sequence has no more values", reason="sequence-exhausted")
+    return first + (taken - left) % ((end - first) // its.increment + 1) * its.increment
 
 
 class Sequence:
@@ -66,9 +85,9 @@ class Sequence:
     async def _use(self, kind: Kind, body: bytes) -> bytes:
         response = await self._call(kind, body)
         if response.outcome != Outcome.DONE:
-            raise NotFound(f"there is no sequence {self.name!r}; call create() first")
+            raise no_sequence(self.name)
         return response.body
 
     async def _call(self, kind: Kind, body: bytes) -> _schema.Response:
-        key = b"__kahuna:~seq:" + to_bytes(self.name)
+        key = PREFIX + to_bytes(self.name)
         return await self._dispatcher.call(_schema.Request(kind=kind, key=key, body=body))

@@ -12,12 +12,12 @@ from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from functools import partial
 from typing import Any, Literal, NamedTuple, Protocol
 
-from . import _schema
+from . import _schema, _sequences
 from ._claims import QUEUED_READS_MAX, Claims, Range
 from ._deadline import Deadline
 from ._dispatcher import Dispatcher
 from ._due_keys import DUE_ROUNDS_MAX, Pass
-from ._errors import Conflict, InvalidRequest, LockLost
+from ._errors import Conflict, InvalidRequest, LockLost, Unavailable, UnknownOutcome
 from ._explicit_locks import ExplicitLocks
 from ._leases import HasId
 from ._listings import PAGE_KEYS, entry_of
@@ -184,6 +184,32 @@ class Transaction:
     def delete(self, key: str) -> None:
         """Deletes the key at the commit."""
         self._writes.delete(self._name_to("write", key))
+
+    async def add(self, key: str, amount: int = 1) -> int:
+        """Adds to the key's integer, or to 0, and returns the sum. The key keeps its expiry."""
+        if type(amount) is not int:
+            raise InvalidRequest(f"amount is {amount!r}; pass an integer")
+        name = self._name_to("write", key)
+        stored = None if name in self._writes else await self._stored(name)
+        return self._writes.add(name, stored, amount)
+
+    async def next(self, sequence: str) -> int:
+        """Takes a number. That of a gapless sequence commits or aborts with the transaction."""
+        key = _sequences.PREFIX + self._name_to("take a number of", sequence)
+        if key not in self._writes and (position_of(key), b"") not in self._claims.held:
+            body = _schema.Next(count=1, unless_gapless=True).encode()
+            try:
+                response = await self._call(Request(kind=Kind.SEQUENCE_NEXT, key=key, body=body))
+            except UnknownOutcome as error:  # the transaction itself has changed nothing
+                raise Unavailable(f"the sequence {sequence!r} gave no number in time") from error
+            if response.outcome == Outcome.DONE:
+                return _schema.Values.decode(response.body).first
+            if response.body != _sequences.GAPLESS:
+                raise _sequences.no_sequence(sequence)
+        record = await self._look(key)
+        if record.outcome != Outcome.FOUND:
+            raise _sequences.no_sequence(sequence)
+        return self._writes.take_number(key, record.value)
 
     async def lock(self, key: str, shared: bool = False) -> None:
         """Makes other writers of the key wait until the transaction ends.

@@ -1,5 +1,6 @@
 """The writes of one attempt, which wait in the client until its commit."""
 
+import re
 from collections.abc import Iterator
 from dataclasses import replace
 
@@ -9,10 +10,12 @@ from ._leases import HasId, attach, key_of_lease
 from ._positions import bucket_of, position_of
 from ._protocol import Keeps
 from ._schema import Write
+from ._sequences import number_after
 from ._uploads import too_large
-from ._values import Entry, check_expiry, make_entry, to_bytes, ttl_ms
+from ._values import Entry, check_expiry, make_entry, to_bytes, to_text, ttl_ms
 
 LEASED_KEYS_MAX = 1000  # a lease detaches a key that is not written within two seconds
+INTEGER, INTEGERS = re.compile(rb"0|-?[1-9]\d{0,18}"), range(-(2**63), 2**63)
 
 
 def entry_after(write: Write, stored: Entry | None) -> Entry:
@@ -48,6 +51,25 @@ class WriteSet(dict[bytes, Write]):
 
     def delete(self, key: bytes) -> None:
         self[key] = Write(key, deletes=True)
+
+    def add(self, key: bytes, stored: Entry | None, amount: int) -> int:
+        """`stored` counts unless the key has been written."""
+        own = self.get(key)
+        found = (None if own.deletes else own) if own else stored
+        text = found.value if found else b"0"
+        if not INTEGER.fullmatch(text) or int(text) not in INTEGERS:
+            raise InvalidRequest(f"the value of {to_text(key)!r} is not an integer of 64 bits")
+        if (total := int(text) + amount) not in INTEGERS:
+            raise InvalidRequest("the sum would not fit into 64 bits")
+        self.put(key, str(total), None, keep_ttl=True, lease=None)
+        return total
+
+    def take_number(self, key: bytes, record: bytes) -> int:
+        """`key` and `record` are those of a sequence."""
+        taken = int(self[key].value) if key in self else 0
+        number = number_after(record, taken)
+        self[key] = Write(key, b"%d" % (taken + 1), keeps=Keeps.TAKEN)
+        return number
 
     def within(self, bucket: bytes, low: bytes, high: bytes) -> list[Write]:
         return [w for key, w in self.items() if low <= key < high and bucket_of(key) == bucket]

@@ -165,6 +165,33 @@ func (d *driver) transactions(ctx context.Context, w []string) (any, error) {
 			}
 			return nil
 		})
+	case "bill":
+		var numbers string
+		declined := errors.New("declined")
+		err := d.db.Transact(ctx, func(t *kahuna.Transaction) error {
+			first, err := t.Next(w[1])
+			if err != nil {
+				return err
+			}
+			second, _ := t.Next(w[1])
+			_, _ = t.Add(w[2], 1)
+			sum, _ := t.Add(w[2], 1)
+			if w[3] == "decline" {
+				return declined
+			}
+			numbers = fmt.Sprintf("%d,%d,%d", first, second, sum)
+			return nil
+		})
+		if errors.Is(err, declined) {
+			return "declined", nil
+		}
+		return numbers, err
+	case "thrown":
+		_, err := d.db.RunScript(ctx, w[1], nil)
+		if thrown, ok := errors.AsType[*kahuna.ThrownError](err); ok {
+			return thrown.Value, nil
+		}
+		return nil, err
 	case "sum":
 		var total int64
 		err := d.db.Transact(ctx, func(t *kahuna.Transaction) error {
