@@ -35,7 +35,7 @@ type Transaction struct {
 	commit pb.CommitRequest
 	writes map[string]*Step
 	taken  map[string]int64 // numbers of gapless sequences
-	failed error // of a read, or of a write's options
+	failed error            // of a read, or of a write's options
 
 	hasEnded bool
 

@@ -158,13 +158,15 @@ bool Compiler::expiry(Command& command) {
 
 bool Compiler::read_options(Command& command) {
   if (command.what == Command::What::kGet && token().is(Word::kEx)) return expiry(command);
+  if (!past(command)) return false;
   // CPL1. In an older script the next statement may be a call of its function `limit`.
   if (command.what == Command::What::kBucket && is_word("limit") && !token(1).is("(")) {
     ++next_;
     if (!expression()) return false;
     command.limit = ++command.values;
+    return command.as_of != 0 || past(command);
   }
-  return past(command);
+  return true;
 }
 
 // Parses the time of a read.

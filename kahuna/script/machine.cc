@@ -489,6 +489,7 @@ Result<Machine::Next> Machine::carry_out(const Instruction& at) {
     case What::kExtend: was_extended_ = outcome_.kind == Kind::kExtended; break;
     default: break;
   }
+  if (command.what == What::kGet && command.ttl != 0) was_extended_ = was_found_;
   if (command.lets) stack_.push_back(value_of(command, outcome_, memory_));
   return Next::kOn;
 }

@@ -228,7 +228,8 @@ constexpr std::array kExemptions{
     Exemption{"transaction size",
               [](const Failure& f) {
                 return f.lowered.transaction_bytes &&
-                       f.says_any({"names of keys included", "takes values of at most"});
+                       f.says_any({"names of keys included", "takes values of at most",
+                                   "its result was too large"});
               }},
     Exemption{"ephemeral memory",
               [](const Failure& f) {

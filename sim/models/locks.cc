@@ -68,6 +68,8 @@ class LockModel {
     const uint64_t dice = waiters_.size() < 2 ? random.below(4) : random.below(12);
     if (random.chance(1, 6))
       request_another_limit();
+    else if (!waiters_.empty() && random.chance(1, 6))
+      try_to_pass();
     else if (holders_.size() > 1 && random.chance(1, 3))
       unlock_each();
     else if (dice < 3)
@@ -177,6 +179,16 @@ class LockModel {
                  "a request with another limit is told that of the holders");
     test_.expect_when_calm(test_.now() - test_.call_began() < Duration::seconds(4),
                            "a request with another limit does not wait");
+  }
+
+  // Neither a request without a wait, nor one whose wait is over, passes the waiters.
+  void try_to_pass() {
+    if (test_.state().workload.may_lack(kLockLimitLevel) || test_.limits().drops_operation_records)
+      return;
+    const Duration wait = Duration::millis(test_.random().chance(1, 2) ? 0 : 1);
+    const auto reply =
+        request({.owner = new_owner(), .shared = true, .wait = wait, .limit = limit_});
+    test_.expect(reply && !reply->granted, "a request passes no waiter");
   }
 
   // All holders leave at once, so the requests for their permits are under way together.

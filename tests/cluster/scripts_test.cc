@@ -144,8 +144,7 @@ TEST_F(SharedScripts, MoveMoneyBetweenPartitions) {
 }
 
 TEST_F(SharedScripts, TakeNumbersOfSequences) {
-  EXPECT_EQ(outcome_text("next orders"),
-            "There is no sequence 'orders', or it has reached its end at line 1");
+  EXPECT_EQ(outcome_text("next orders"), "There is no sequence 'orders' at line 1");
   const auto created = wait<Result<bool>>([&](auto done) {
     client::create_sequence(*client_, "orders", {.start = 7}, std::move(done));
   });

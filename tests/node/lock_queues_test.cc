@@ -37,6 +37,7 @@ class LockQueuesTest : public testing::Test {
            return locks::CreateOwner(builder, bytes_in(builder, owner));
          }));
   }
+  void advance(Duration time) { node_.advance(time); }
   uint32_t waiting() const { return queues_.waiting(std::string(partition::kLockPrefix) + "job"); }
 
  private:
@@ -101,6 +102,17 @@ TEST_F(LockQueuesTest, EachFreePermitGoesToTheNextWaiter) {
   EXPECT_EQ(granted(), "yyy--");
   unlock("");
   EXPECT_EQ(granted(), "yyyyy");
+}
+
+TEST_F(LockQueuesTest, AReaderThatWaitsNoLongerPassesNoWriter) {
+  acquire("reader", 0, /*shared=*/true);
+  acquire("writer", 3'000);
+  const auto at_once = acquire("tries", 0, /*shared=*/true),
+             late = acquire("times out", 100, /*shared=*/true);
+  advance(1_s);
+  ASSERT_TRUE(*at_once && *late);
+  EXPECT_EQ((*at_once)->answer, Answer::kNotSet);
+  EXPECT_EQ((*late)->answer, Answer::kNotSet);
 }
 
 TEST_F(LockQueuesTest, AllReadersFollowAWriter) {

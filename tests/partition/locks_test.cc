@@ -74,7 +74,7 @@ TEST_F(LockTest, ALimitBoundsTheHolders) {
   EXPECT_EQ(permit("b", 2).revision, Revision(1));
   const Reply busy = permit("c", 2);
   EXPECT_EQ(busy.outcome, Outcome::kNotSet);
-  EXPECT_EQ(busy.body, "held by 'a' (token 0), 'b' (token 1)");
+  EXPECT_EQ(busy.body, "held by 'a' (token 0), 'b' (token 1), with the limit 2");
   EXPECT_EQ(permit("a", 2).revision, Revision(0)) << "a holder enters again";
   EXPECT_TRUE(permit("c", 3).body.starts_with("the lock's holders have the limit 2,"));
   EXPECT_EQ(lock("c", 0, 1000, /*shared=*/true).outcome, Outcome::kUnfit);

@@ -150,11 +150,11 @@ class Seq final : public Verb {
       print_json(info.exhausted ? out.null("next") : out.number("next", info.next));
       return kSuccess;
     }
-    console::print("{}; {} to {} in steps of {}{}{}\n",
-                   info.exhausted ? "no number is left"
-                                  : fmt::format("no number from {} on was reserved", info.next),
-                   info.min, info.max, info.increment, info.cycle ? ", cycles" : "",
-                   info.gapless ? ", gapless" : "");
+    console::print(
+        "{}; {} to {} in steps of {}{}{}\n",
+        info.exhausted ? "no number is left" : fmt::format("the next number is {}", info.next),
+        info.min, info.max, info.increment, info.cycle ? ", cycles" : "",
+        info.gapless ? ", gapless" : "");
     return kSuccess;
   }
 

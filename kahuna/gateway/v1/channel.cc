@@ -83,6 +83,7 @@ void send_failure(http::Response& response, int status, const Failure& failure,
   text::Object body;
   body.text("code", failure.in_connect().first).text("message", failure.text);
   if (!name_of(failure.reason).empty()) body.text("reason", name_of(failure.reason));
+  if (failure.thrown) body.text("thrown", *failure.thrown);
   response.respond(status, std::move(headers), body.take() + "\n");
 }
 

@@ -216,6 +216,8 @@ Outcome read_in_transaction(Call& call) {
   const bool queues = in.flag("queue") && !state.is_read_only;
   state.restarts |= queues;
   if (Result<> read = lock_and_read(call, state, queues); !read) {
+    if (read.error().code == ErrorCode::kNotFound)
+      return refuse(Code::kNotFound, read.error().text);
     if (read.error().reason != Reason::kConflict) return fail(std::move(read.error()));
     // The same state would meet the same conflict.
     return refuse(Code::kAborted, read.error().text + "; begin this one again", Reason::kConflict);

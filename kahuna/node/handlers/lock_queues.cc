@@ -28,6 +28,8 @@ static Response gave_up() {
 
 LockQueues::LockQueues(Host& host, Service& service) : host_(host), service_(service) {
   const auto serve = [this](Call&& call) {
+    if (partition::lock_wanted(call.request.command.body).wait_ms == 0)
+      return try_once(std::move(call.request), std::move(call.done));
     add(std::move(call.request), std::move(call.responder), std::move(call.done));
   };
   const auto serve_withdrawal = [this](Call&& call) {
@@ -43,8 +45,10 @@ LockQueues::LockQueues(Host& host, Service& service) : host_(host), service_(ser
     return Response{.error =
                         level_refusal("a lock with a limit needs this version on all members")};
   };
-  const auto waits = [](const Request& request, PartitionId) {
-    return !request.own && partition::lock_wanted(request.command.body).wait_ms > 0;
+  const auto waits = [this](const Request& request, PartitionId) {
+    return !request.own &&
+           (partition::lock_wanted(request.command.body).wait_ms > 0 ||
+            (!queues_.empty() && waiting(id_of(request.command.key, request.ephemeral)) > 0));
   };
   Handlers& handlers = service.handlers();
   handlers.add(partition::kLock,
@@ -142,6 +146,22 @@ void LockQueues::withdraw(const std::string& lock, const partition::Command& com
     answer(lock, found->second, static_cast<size_t>(gone - waiters.begin()), connection_closed());
 }
 
+std::string LockQueues::owner_ahead(const std::string& lock, const Waiter* waiter) const {
+  if (const auto found = queues_.find(lock); found != queues_.end())
+    for (const auto& other : found->second.waiters) {
+      if (other.get() == waiter) break;
+      if (!other->is_gone() && !other->given_up && !other->last) return other->wanted.owner;
+    }
+  return {};
+}
+
+void LockQueues::try_once(Request&& request, Done done) {
+  const std::string ahead = owner_ahead(id_of(request.command.key, request.ephemeral), nullptr);
+  request.command.body = partition::lock_attempt(request.command.body, LockAttempt::kOnly, ahead);
+  request.own = request.forwarded = true;
+  service_.ask(std::move(request), std::move(done));
+}
+
 void LockQueues::add(Request&& request, CountedPtr<Responder> responder, Done done) {
   const std::string lock = id_of(request.command.key, request.ephemeral);
   if (!responder->is_there()) return done(connection_closed());
@@ -183,6 +203,7 @@ void LockQueues::attempt(const std::string& lock, Queue& queue, Waiter& waiter) 
                                      : LockAttempt::kBehind;
   // During a hand-over the log refuses the request, so no waiter gets a place that the next leader lacks.
   if (as == LockAttempt::kBehind && queue.hand_over == 0) return look(lock, waiter);
+  if (as == LockAttempt::kOnly) return propose(lock, queue, waiter, as, owner_ahead(lock, &waiter));
   const bool follows =
       as == LockAttempt::kWaits && waiter.wanted.limit != 0 && place != queue.waiters.begin();
   if (follows) SOMETIMES(permits_are_offered_together);

@@ -110,6 +110,9 @@ class LockQueues {
   };
   using Queues = std::map<std::string, Queue, std::less<>>;
 
+  // The first waiter that `waiter` must not pass; null stands for a new request. Empty: there is none.
+  std::string owner_ahead(const std::string& lock, const Waiter* waiter) const;
+  void try_once(Request&& request, Done done);
   void withdraw(const std::string& lock, const partition::Command& command);
   uint64_t place_for(Queue& queue, const std::string& owner);
   void keep_place(const std::string& lock, Queue& queue, const Waiter& waiter, Time returns_by);

@@ -318,9 +318,8 @@ Result<std::optional<int64_t>> ScriptStore::next_outside(const std::string& key,
   ASSIGN_OR_RETURN(const txn::Reply reply, call(/*ephemeral=*/false, std::move(request)));
   if (!reply.done && reply.body == partition::kGaplessBody) return std::nullopt;
   if (!reply.done)
-    return fail(ErrorCode::kInvalid, "There is no sequence '" +
-                                         key.substr(partition::kSequencePrefix.size()) +
-                                         "', or it has reached its end");
+    return fail(ErrorCode::kInvalid,
+                "There is no sequence '" + key.substr(partition::kSequencePrefix.size()) + "'");
   const auto values = partition::read_values(reply.body);
   if (!values) return malformed_reply();
   return values->first;

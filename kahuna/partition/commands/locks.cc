@@ -104,18 +104,23 @@ Reply granted(const Holder& holder, size_t holders, const Change& change) {
 
 // Such as "held by 'web-1' (token 7), token 8 and 3 more".
 std::string names_of(const std::vector<Holder>& holders) {
-  constexpr size_t kNamedMax = 3, kNameBytesMax = 68;
+  constexpr size_t kNamedMax = 3, kNameBytesMax = 60;
   std::string text = "held by ";
   for (size_t i = 0; i < std::min(holders.size(), kNamedMax); ++i) {
     const Holder& each = holders[i];
     const std::string token = "token " + std::to_string(each.token.value());
     const std::string name = "'" + each.about + "' (" + token + ")";
     if (i > 0) text += ", ";
-    text += !each.about.empty() && name.size() <= kNameBytesMax ? name : token;
+    // The text goes into messages and logs.
+    const bool is_one_line =
+        std::ranges::none_of(each.about, [](char c) { return uint8_t(c) < ' '; });
+    text += !each.about.empty() && is_one_line && name.size() <= kNameBytesMax ? name : token;
   }
-  static_assert((kNamedMax * (kNameBytesMax + 2)) + 24 <= kReplyBodyBytesMax);
+  static_assert((kNamedMax * (kNameBytesMax + 2)) + 48 <= kReplyBodyBytesMax);
   if (holders.size() > kNamedMax)
     text += " and " + std::to_string(holders.size() - kNamedMax) + " more";
+  if (holders.front().limit != 0)
+    text += ", with the limit " + std::to_string(holders.front().limit);
   return text;
 }
 
@@ -233,14 +238,15 @@ Result<Reply> apply_lock(const CommandView& command, Change& change) {
                  .body = "this owner shares the lock: unlock it first"};
   }
   const bool fits = holders.empty() || (joins && (limit == 0 || holders.size() < limit));
-  const bool overtakes = limit != 0 && wanted.behind() &&
+  const bool overtakes = knows_limits && wanted.behind() &&
                          find_owner(holders, view_of(wanted.behind())) == holders.end();
   if (!fits || overtakes || attempt == LockAttempt::kBehind) {
     Reply reply{.outcome = attempt == LockAttempt::kOnly ? Outcome::kNotSet : Outcome::kWaits,
                 .revision = found->revision,
                 .version = found->version};
-    if (fits && overtakes) reply.body = kPermitIsFree;
-    if (!fits && attempt == LockAttempt::kOnly && knows_limits) reply.body = names_of(holders);
+    if (attempt != LockAttempt::kOnly && fits && overtakes) reply.body = kPermitIsFree;
+    if (attempt == LockAttempt::kOnly && knows_limits && !holders.empty())
+      reply.body = names_of(holders);
     return reply;
   }
   if (holders.size() == kHoldersMax)

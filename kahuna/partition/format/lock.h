@@ -40,7 +40,8 @@ struct LockWanted {
 };
 LockWanted lock_wanted(std::string_view body);
 // The body of an attempt, made from that of the request. Several attempts for permits may be under way, so each names the
-// owner of the one before it. It fails with that one, and the permits go in the order of the queue.
+// owner of the one before it. It fails with that one, and the permits go in the order of the queue. A request
+// that waits no longer names the first waiter, which it must not pass.
 std::string lock_attempt(std::string_view body, LockAttempt attempt, std::string_view behind = {});
 // The body of a reply kWaits: a permit is free, but the attempt before this one has failed.
 inline constexpr std::string_view kPermitIsFree = "free";

@@ -95,6 +95,7 @@ void compare_keys(Comparison& test);
 void compare_session(Comparison& test);
 void compare_rival_sessions(Comparison& test);
 // Each in the file of its name.
+void compare_numbers(Comparison& test);
 void compare_session_locks(Comparison& test);
 void compare_transactions(Comparison& test);
 // compare_rights.cc. Both need a run with TLS, and accounts need etcd's port.

@@ -109,6 +109,7 @@ class HttpGenerator final : public Generator {
                                  compare_session,
                                  compare_session,
                                  compare_abandoned_waits,
+                                 compare_numbers,
                                  compare_holds,
                                  compare_pages,
                                  compare_session_locks,

@@ -3120,7 +3120,7 @@ func (x *GetSequenceRequest) GetName() string {
 
 type GetSequenceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// No number from here on was reserved.
+	// No number from here on was given out.
 	Next          int64 `protobuf:"varint,1,opt,name=next,proto3" json:"next,omitempty"`
 	Increment     int64 `protobuf:"varint,2,opt,name=increment,proto3" json:"increment,omitempty"`
 	Min           int64 `protobuf:"varint,3,opt,name=min,proto3" json:"min,omitempty"`
