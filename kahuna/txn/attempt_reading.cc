@@ -84,7 +84,7 @@ void Attempt::State::read_single_partition(const std::string& key, bool checks_o
   send_read(std::move(request),
             [self = shared_from_this(), done = std::move(done)](Result<Reply> reply) mutable {
               // A node's own transactions have the age of their unit.
-              if (reply && self->options.queues) self->assign_age(reply->age);
+              if (reply && self->options.queues && !self->age_) self->age_ = reply->age;
               if (!reply || reply->body.empty()) return done(std::move(reply));
               const auto checked = Body<Checked>::read(reply->body);
               if (!checked) return done(strange());
@@ -150,9 +150,7 @@ void Attempt::State::read_snapshot(const std::string& key, Callback<void(Result<
   ask(read_of(key), [self = shared_from_this(), key, read_of,
                      done = std::move(done)](Result<Reply> reply) mutable {
     if (!reply || !self->must_repeat(due_mark(*reply), reply->at)) return done(std::move(reply));
-    // An adopted read has no version, so nothing shows whether it has found the key.
-    if (const auto first = self->reads.all().find({partition::position_of(key), {}});
-        first != self->reads.all().end() && first->second.is_adopted)
+    if (self->reads.may_have_shown(partition::position_of(key), reply->at))
       return done(self->conflict_at(key));
     self->ask_later(read_of(key), [self, key, done = std::move(done)](Result<Reply> later) mutable {
       // A new value does not belong to the state that the other reads show.

@@ -1,5 +1,7 @@
 #include "kahuna/txn/attempt_reads.h"
 
+#include <algorithm>
+
 #include "runtime/check.h"
 
 namespace kahuna::txn {
@@ -60,6 +62,14 @@ void AttemptReads::seal(Timestamp at) {
   for (const auto& [range, read] : reads_)
     if (!range.second.empty() && read.at != at && read.at != kLatest)
       earlier_ranges_.emplace_back(range, read.at);
+}
+
+bool AttemptReads::may_have_shown(const std::string& position, Timestamp at) const {
+  return std::ranges::any_of(reads_, [&](const auto& each) {
+    const auto& [from, to] = each.first;
+    if (to.empty()) return from == position && each.second.is_adopted;
+    return from <= position && position < to && each.second.at <= at;
+  });
 }
 
 AttemptReads::Read AttemptReads::first_read_of(std::string position) const {

@@ -55,6 +55,9 @@ class AttemptReads {
   void seal(Timestamp at);
   // The read on which a write of that position depends: of the key, or of a range around it.
   Read first_read_of(std::string position) const;
+  // Whether a read up to that time may have found the key, without a version to compare a later read with. That is an
+  // adopted read, or a range.
+  bool may_have_shown(const std::string& position, Timestamp at) const;
 
  private:
   std::map<Range, Read> reads_;

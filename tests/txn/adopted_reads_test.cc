@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "kahuna/partition/format/position.h"
@@ -29,10 +30,11 @@ class DueKeys final : public RequestSender {
   Callback<void()> answer_;
 };
 
-TEST(AdoptedReads, KeyThatWasReadBeforeDoesNotExpireSilently) {
+// The earlier read has covered "old". An empty `to` stands for a read of that key alone.
+void expect_no_silent_expiry(const std::string& to) {
   DueKeys sender;
   Attempt attempt(sender, {});
-  attempt.adopt({.at = kSnapshot, .ranges = {{partition::position_of("old"), {}}}});
+  attempt.adopt({.at = kSnapshot, .ranges = {{partition::position_of("old"), to}}});
   const auto look = [&](std::string_view key) {
     std::optional<bool> exists;  // none: the read has failed
     attempt.look(key, [&](const Result<Attempt::Seen>& seen) {
@@ -44,6 +46,14 @@ TEST(AdoptedReads, KeyThatWasReadBeforeDoesNotExpireSilently) {
   EXPECT_EQ(look("new"), false);
   EXPECT_EQ(look("old"), std::nullopt);
   EXPECT_TRUE(attempt.is_overtaken());
+}
+
+TEST(AdoptedReads, KeyThatWasReadBeforeDoesNotExpireSilently) {
+  expect_no_silent_expiry({});
+}
+
+TEST(AdoptedReads, KeyThatAScanHasShownDoesNotExpireSilently) {
+  expect_no_silent_expiry(partition::position_of("old") + '\1');
 }
 
 }  // namespace

@@ -456,8 +456,11 @@ export class Transaction {
     const body = schema.Read.encode({});
     let found = await this.#read({ kind: Kind.Read, key, value: this.#queueFor(key), body });
     if (this.#showsDueKey(found, found.at)) {
+      const [position, { version, at }] = [positionOf(key), found];
+      const hasShown = (read: schema.TxnRead) =>
+        position.compare(read.from) >= 0 && position.compare(read.to) < 0 && read.at <= at;
+      if ([...this.#reads.values()].some(hasShown)) this.#overtake(key); // by a scan
       this.#hasLaterReads = true;
-      const { version } = found;
       // The node commits the expiry before it answers at a new timestamp.
       found = await this.#read({ kind: Kind.Read, key, body, at: FRESH });
       if (found.outcome === Outcome.Found && found.version !== version) {
@@ -555,7 +558,7 @@ export class Transaction {
       limit: Number(checksOnly),
     });
     if (found.queued === Queued.Restart) throw this.#conflictOn(found.value);
-    if (found.age) this.#claims.setAge(found.age); // a node of 0.5.0 sends none
+    this.#claims.age ||= found.age;
     const checked = found.body.length > 0 ? schema.Checked.decode(found.body) : undefined;
     if (checked && !checked.holds) throw this.#conflictOn(checked.conflict);
     const revision = found.outcome === Outcome.Found ? found.revision : -1n;

@@ -677,8 +677,9 @@ void Service::on_read(Token token, Result<ReadAnswer>&& found) {
     return call(*pending->handler, token, *std::exchange(pending->queued_read, {}));
   const Timestamp due_mark = found->due_mark;
   Response response = response_of(*std::move(found), pending->kind);
-  // A transaction without a snapshot has no other time for its age.
-  response.age = pending->kind == partition::kTxnRead ? high_water_.version() : due_mark;
+  // A transaction without a snapshot has no time of its own for an age.
+  const bool gives_age = pending->kind == partition::kTxnRead && links_.new_age;
+  response.age = gives_age ? links_.new_age() : due_mark;
   response.at = pending->at;
   hear({response.stamp, response.version});
   finish_read(token, std::move(response));

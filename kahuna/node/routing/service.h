@@ -59,6 +59,7 @@ class Service final : public FrontendApi {
     // For frontends.
     Gate* gate = nullptr;
     Runner* runner = nullptr;
+    std::function<Timestamp()> new_age;  // of a transaction
     std::function<std::vector<NodeId>()> members;
     std::function<void(Callback<void(const NodeStatus&)>)> collect_status;
   };

@@ -32,6 +32,7 @@ TxnService::TxnService(Host& host, Fibers& fibers, Service& service, Router& rou
                  coordinator_.commit(std::move(call), std::move(uploaded));
                }) {
   service.links().barrier = &writes_;
+  service.links().new_age = [this] { return locks_.new_age(); };
   serve_wide_locks(*host.clock, service, locks_, timestamps.barrier());
   const auto lock = [this](Call&& call) {
     locks_.serve(std::move(call.request), std::move(call.done));

@@ -441,6 +441,9 @@ class Transaction:
 
     async def _read_after_expiry(self, key: bytes, due: Response) -> Response:
         """The node commits the expiry before it answers at a new timestamp."""
+        position = position_of(key)
+        if any(r.from_ <= position < r.to and r.at <= due.at for r in self._reads.values()):
+            raise self._overtaken(key)  # a scan has shown the key
         self._has_later_reads = True
         request = Request(kind=Kind.READ, key=key, body=_schema.Read().encode(), at=FRESH)
         later = await self._read(request)
@@ -453,8 +456,7 @@ class Transaction:
         request = Request(kind=Kind.TXN_READ, key=key, body=body, limit=int(checks_only))
         request.value = b"" if checks_only else self._queue_for(key)
         response = await self._call_queued(request)
-        if response.age:  # a node of 0.5.0 sends none
-            self._claims.set_age(response.age)
+        self._claims.age = self._claims.age or response.age
         if response.body and not (checked := _schema.Checked.decode(response.body)).holds:
             raise self._overtaken(checked.conflict)
         return response
