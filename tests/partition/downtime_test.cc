@@ -60,6 +60,13 @@ TEST(Downtime, AMemberThatWasAbsentMeasuresOnlyTheLastGap) {
             2 * kHourCounted);
 }
 
+TEST(Downtime, AWrongClockDoesNotMoveThatOfAnAbsentMember) {
+  EXPECT_EQ(counted_by({clocks_at({0, 0, 0, 0, 0}),
+                        clocks_at({0, 0, {}, kYearMs, 0}, /*begins_term=*/false),
+                        clocks_at({{}, kAnHourMs, kAnHourMs, kAnHourMs, kAnHourMs})}),
+            kHourCounted);
+}
+
 TEST(Downtime, AGapLeavesHeldKeysHeld) {
   const int64_t counted = counted_by({clocks_at({0}), clocks_at({200 * kYearMs})});
   EXPECT_TRUE(is_held_ttl(held_ttl_ms(0) - counted));

@@ -63,11 +63,13 @@ void Downtime::take(const ClockReport& report, LogTime now) {
     if (gap > 0) SOMETIMES(downtime_is_counted);
     total_ms += static_cast<uint64_t>(gap);
   }
-  // The clock of an absent member has run too. One of two other clocks is right.
+  // The clock of an absent member has run too. With one wrong clock, the upper median of the
+  // others is never too small. Among three or more, it is not too large either.
+  std::ranges::sort(shifts);
   for (const ClockReport::Reading& each : report.members) {
     const auto origin = origins.find(each.node);
     if (shifts.size() < 2 || origin == origins.end()) continue;
-    const int64_t moved = origin->second + std::ranges::max(shifts);
+    const int64_t moved = origin->second + shifts[shifts.size() / 2];
     if (is_clock_number(moved)) next.try_emplace(each.node, moved);
   }
   origins = std::move(next);
