@@ -56,10 +56,10 @@ Result<bool> claim(Suspend s, ServerContext& context, node::RouterSender& sender
   return false;
 }
 
-// WT4
-void on_turn_failed(WatchTurns& turns, Watcher::Failures& failures, Turn& turn, Time now) {
+// WT4. The turn has lasted until its EXEC arrived. That EXEC may then wait for the locks of others.
+void on_turn_failed(WatchTurns& turns, Watcher::Failures& failures, Turn& turn, Time arrival) {
   constexpr int kFailuresMax = 3;
-  failures.wasted = failures.wasted + (now - turn.since);
+  failures.wasted = failures.wasted + (arrival - turn.since);
   failures.age = turn.age;
   // A slow client may have outlasted its claim, and would block the keys again.
   if (turn.is_own && ++failures.count < kFailuresMax && failures.wasted < node::kShortLock) {
@@ -142,9 +142,10 @@ Result<Replies> submit_watched(Suspend s, ServerContext& context, Watcher& watch
     unit.age = turn->age;
     unit.held = claims_of(*turn, /*are_held=*/true);
   }
+  const Time arrival = clock.now();
   Result<Replies> replies = submit(s, context, unit);
   if (turn && !(replies && *replies))
-    on_turn_failed(turns, watcher.failures, *turn, clock.now());
+    on_turn_failed(turns, watcher.failures, *turn, arrival);
   else
     watcher.failures = {};
   if (replies && !*replies && may_write) turns.on_lost(keys_of(unit), watcher.client, clock.now());
