@@ -76,6 +76,8 @@ struct FamilyFields {
 };
 constexpr std::array kFamilyFields{FamilyFields{.function = "add", .returns_number = true},
                                    FamilyFields{.function = "count", .returns_number = true},
+                                   FamilyFields{.function = "invoice", .returns_number = true},
+                                   FamilyFields{.function = "audit-invoices", .returns_number = true},
                                    FamilyFields{"next", "value", "idempotency_key", true},
                                    FamilyFields{"lock", "shared", "value"},
                                    FamilyFields{"unlock", "shared", "value"},

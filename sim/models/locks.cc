@@ -176,7 +176,7 @@ class LockModel {
     const std::string theirs =
         limit_ == 0 ? "have no limit" : fmt::format("have the limit {}", limit_);
     test_.expect(!reply && reply.error().text.contains(theirs),
-                 "a request with another limit is told that of the holders");
+                 "a request with another limit gets that of the holders");
     test_.expect_when_calm(test_.now() - test_.call_began() < Duration::seconds(4),
                            "a request with another limit does not wait");
   }

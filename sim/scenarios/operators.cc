@@ -272,7 +272,7 @@ constexpr std::array kOperatorScenarios{
              "another node takes the scheduled backup of one that crashes or is cut off", "rate=5",
              "", one_node_at_a_time_takes_backups},
     Scenario{"top-hot-key", "top names the hot key, also while a node is down",
-             "keys=200,hot-percent=30,expiry=0,leases=0,listings=0,snapshots=0", "",
+             "keys=200,hot-percent=30,expiry=0,invoices=0,leases=0,listings=0,snapshots=0", "",
              top_names_the_hot_key},
     Scenario{"backup-failures",
              "a refused deletion hastens no backup, and a changed schedule inherits no failure",
