@@ -111,6 +111,7 @@ void replace_dead_node(Stage& s, uint64_t groups, int64_t speedup_min) {
 
 // Partitions of 320 KiB take 5 s each. A dead node is replaced after 30 s. Disks have no
 // random outliers, since those alone would decide the p99 of a few hundred writes.
+// No write compares, since the turn of a failed one delays writes without any repair.
 #define KAHUNA_REPAIR_SPEC                                                                        \
   "repartitions=on,replicas=3,balances=on,placement-pace-ms=100,rate=100,keys=100,engine=memory," \
   "loops=1,quiesce=late,campaign-pace-us=150,disk.kind=fast,segment-bytes=1048576,"               \
@@ -118,7 +119,7 @@ void replace_dead_node(Stage& s, uint64_t groups, int64_t speedup_min) {
   "snapshot-bytes-per-second=65536,journal-pending-bytes=67108864,"                               \
   "operation-records-max=4096,timeouts-vary=off,sessions-spare=0,replace-clients=off,"            \
   "disk.tail_per_million=0,joins-elsewhere=off,retention=5s,heal-all=on,balance-little-bytes="    \
-  "2097152"
+  "2097152,mix.if-absent=0,mix.if-exists=0,mix.if-value=0,mix.if-revision=0,mix.if-both=0"
 
 // The nodes have the limits and the pace of a real server.
 #define KAHUNA_BALANCE_SPEC                                                                    \
